@@ -5,7 +5,7 @@
 # An image contains the program, glibc and certificates, but no shell and no package manager.
 # checkov:skip=CKV_DOCKER_2:the image has no program that could call /livez; Kubernetes and Compose check it from outside
 
-ARG RUST=1.95
+ARG RUST=1.100
 ARG DEBIAN=bookworm
 ARG UV=0.13.15
 
@@ -46,7 +46,7 @@ COPY --from=uv /uv /out/tools/runner/uv
 FROM build AS ballots
 RUN mkdir /ballots && /out/bin/marea contest generate bands --count 100000 --seed 1 >/ballots/bands.ndjson
 
-FROM locustio/locust:2.47.0 AS locust
+FROM locustio/locust:2.49.0 AS locust
 COPY loadtest/locust /load/loadtest/locust
 COPY services/ingest/proto /load/services/ingest/proto
 RUN pip install --no-cache-dir --requirement /load/loadtest/locust/requirements.txt

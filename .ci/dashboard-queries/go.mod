@@ -1,6 +1,6 @@
 module marea/dashboard-queries
 
-go 1.26
+go 1.27
 
 // The versions in the Infinity plugin that k8s/grafana/grafana.ini installs.
 require (

@@ -26,7 +26,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Chromium needs more shared memory than Docker's default of 64 MiB. The real node needs the privileges.
       options: --privileged --shm-size=1g --ulimit nofile=65536
       # The real node keeps containerd's folder in /tmp. The container's own files are on overlayfs, on which containerd
@@ -44,7 +44,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@44694675825211faa026b3c33043df3e48a5fa00 # v6.0.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - name: Install missing packages
         run: |
@@ -64,8 +64,8 @@ jobs:
           path: |
             /usr/local/cargo/registry
             target
-          key: cargo-${{ runner.arch }}-1.95-${{ hashFiles('Cargo.lock') }}
-          restore-keys: cargo-${{ runner.arch }}-1.95-
+          key: cargo-${{ runner.arch }}-1.100-${{ hashFiles('Cargo.lock') }}
+          restore-keys: cargo-${{ runner.arch }}-1.100-
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
       # In the container, the checkout belongs to another user.
@@ -87,7 +87,7 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - run: .ci/install
 
   # Tests the messaging library on newer brokers. The test kit prefers the `rabbitmq-server` in its cache folder.
@@ -109,8 +109,8 @@ jobs:
           path: |
             ~/.cargo/registry
             target
-          key: messaging-1.95-${{ hashFiles('Cargo.lock') }}
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+          key: messaging-1.100-${{ hashFiles('Cargo.lock') }}
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - name: Install RabbitMQ ${{ matrix.rabbitmq }} from its image
         run: .github/scripts/broker "${{ matrix.rabbitmq }}" "$MAREA_CACHE/bin"
       - run: cargo test --locked --package messaging -- --include-ignored

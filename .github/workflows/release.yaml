@@ -16,8 +16,8 @@ jobs:
       matrix:
         include:
           # Built on Debian 12, so that it runs with glibc 2.36 or newer.
-          - {target: x86_64-linux, runner: ubuntu-24.04, container: "rust:1.95-bookworm"}
-          - {target: aarch64-linux, runner: ubuntu-24.04-arm, container: "rust:1.95-bookworm"}
+          - {target: x86_64-linux, runner: ubuntu-24.04, container: "rust:1.100-bookworm"}
+          - {target: aarch64-linux, runner: ubuntu-24.04-arm, container: "rust:1.100-bookworm"}
           - {target: aarch64-darwin, runner: macos-15, container: ""}
           - {target: x86_64-darwin, runner: macos-15-intel, container: ""}
     runs-on: ${{ matrix.runner }}
@@ -36,7 +36,7 @@ jobs:
         with:
           persist-credentials: false
       - if: matrix.container == ''
-        run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+        run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - name: Build, and compare the version with the tag
         run: |
           cargo build --release --locked --package marea
@@ -57,8 +57,8 @@ jobs:
     strategy:
       matrix:
         include:
-          - {target: x86_64-linux, runner: ubuntu-24.04, container: "rust:1.95-bookworm"}
-          - {target: aarch64-linux, runner: ubuntu-24.04-arm, container: "rust:1.95-bookworm"}
+          - {target: x86_64-linux, runner: ubuntu-24.04, container: "rust:1.100-bookworm"}
+          - {target: aarch64-linux, runner: ubuntu-24.04-arm, container: "rust:1.100-bookworm"}
           - {target: aarch64-darwin, runner: macos-15, container: ""}
           - {target: x86_64-darwin, runner: macos-15-intel, container: ""}
     runs-on: ${{ matrix.runner }}
@@ -76,7 +76,7 @@ jobs:
         with:
           persist-credentials: false
       - if: matrix.container == ''
-        run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+        run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - if: matrix.container != ''
         run: apt-get update && apt-get install --yes --no-install-recommends python3-venv
       - run: .ci/wheel dist

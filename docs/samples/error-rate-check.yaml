@@ -19,7 +19,7 @@ spec:
       securityContext: {runAsUser: 65532}
       containers:
         - name: check
-          image: python:3.14-slim
+          image: python:3.15-slim
           env:
             # A tenant's pods reach other namespaces only if an operator allows it.
             - {name: PROMETHEUS, value: "http://prometheus.monitoring:9090"}

@@ -66,7 +66,7 @@ fn describe_machine() -> String {
         field(&read("/proc/cpuinfo"), "model name"),
         memory >> 20,
         kernel.trim(),
-        jiff::Zoned::now().strftime("%Y-%m-%d"),
+        jiff::ZonedDateTime::now().strftime("%Y-%m-%d"),
     )
 }
 

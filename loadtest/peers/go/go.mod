@@ -1,7 +1,7 @@
 // Alternative to services/ingest and services/tally: a message, an insert and an increment per vote.
 module marea.dev/peers/go
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/google/uuid v1.6.0

@@ -81,13 +81,13 @@ async fn show_progress(
     ui: &mut Ui,
 ) -> CommandResult {
     if let Err(failure) = show_fractal(address, state, ui).await {
-        failure.report(&ui.program);
+        _ = failure.report(&ui.program);
     }
     if settings.own.kube_context.is_empty() {
         explain_tasks(ui)?;
     }
     if let Err(failure) = task::run(client, ui).await {
-        failure.report(&ui.program);
+        _ = failure.report(&ui.program);
     }
     let program = ui.program.clone();
     let load_hint = if banner::is_checkout() {

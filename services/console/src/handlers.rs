@@ -38,7 +38,7 @@ use axum::{
     response::sse::Event,
 };
 use client::Error;
-use maud::Markup;
+use maud::Html;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::json;
@@ -67,8 +67,8 @@ pub struct TableQuery {
 
 /// Creates an event for the script: the live part of the page, and its announcement. The id is the version of the
 /// content.
-fn change_event(id: impl Display, html: &Markup, announcement: &str) -> Event {
-    let change = json!({ "html": html.0, "said": announcement });
+fn change_event(id: impl Display, html: &Html, announcement: &str) -> Event {
+    let change = json!({ "html": html.clone().into_string(), "said": announcement });
     Event::default()
         .event("change")
         .id(id.to_string())

@@ -61,7 +61,7 @@ pub use health::health_word;
 pub use login::{LoginPage, render_login, render_tenant_choice};
 pub use logs::{LogPart, join_lines, logs, logs_live};
 pub use manifests::{RevisionManifests, manifests};
-use maud::{Markup, html};
+use maud::{Html, html};
 pub use objects::{ObjectChoice, lists_pods};
 pub use overview::{
     MAX_LEADING_ROWS, MAX_OPEN_CONTESTS, OpenContest, Overview, Part, PartError, ScalingSteps,
@@ -96,7 +96,7 @@ pub use vote::{
 };
 
 /// Says that the cluster is simulated, on pages that show its replicas.
-fn render_simulation_note(is_simulated: bool) -> Markup {
+fn render_simulation_note(is_simulated: bool) -> Html {
     html! {
         @if is_simulated {
             p.hint #simulated { span.badge { "simulated" } " The cluster of this computer is simulated: its pods run no containers." }
@@ -114,7 +114,7 @@ fn describe_waiting(ballots: Option<u64>) -> String {
 }
 
 /// Renders a state as a badge, in words and color.
-fn task_state_badge(state: State) -> Markup {
+fn task_state_badge(state: State) -> Html {
     let tone = match state {
         State::Done => "good",
         State::Pending | State::ApplyingInCluster | State::RollingBack => "busy",
@@ -125,7 +125,7 @@ fn task_state_badge(state: State) -> Markup {
 }
 
 /// Renders the state of a task, and says in words if it is a state of a deletion.
-fn render_task_state(state: State) -> Markup {
+fn render_task_state(state: State) -> Html {
     html! { (task_state_badge(state)) @if let Some(words) = describe_deletion(state) { " " span.soft { (words) } } }
 }
 
@@ -140,7 +140,7 @@ fn describe_deletion(state: State) -> Option<&'static str> {
 }
 
 /// Renders problems with their places, errors first. Problems that differ only in their object share an entry.
-fn render_problems(problems: &[Problem]) -> Markup {
+fn render_problems(problems: &[Problem]) -> Html {
     html! {
         ul.problems {
             @for (problem, n) in task_model::problem::group_problems(problems) {

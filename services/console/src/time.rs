@@ -4,31 +4,31 @@ use std::time::Duration;
 
 use document::amounts::format_count;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 #[cfg(test)]
 mod tests;
 
 /// Renders how long ago a time was, with the exact time as a tooltip.
-pub fn render_age(then: Timestamp, now: Timestamp) -> Markup {
+pub fn render_age(then: Timestamp, now: Timestamp) -> Html {
     let exact = format_exact(then);
     html! { time datetime=(then) title=(exact) { (format_length(now.duration_since(then))) " ago" } }
 }
 
 /// Renders how long it is until a time, with the exact time as a tooltip.
-pub fn render_time_left(then: Timestamp, now: Timestamp) -> Markup {
+pub fn render_time_left(then: Timestamp, now: Timestamp) -> Html {
     let exact = format_exact(then);
     html! { time datetime=(then) title=(exact) { "in " (format_length(then.duration_since(now))) } }
 }
 
 /// Renders a time that the script shows in the reader's zone.
-pub fn render_local_time(time: Timestamp) -> Markup {
+pub fn render_local_time(time: Timestamp) -> Html {
     html! { time datetime=(time) data-time=(time.as_second()) data-precision="zone" { (format_exact(time)) } }
 }
 
 /// Formats a time to the second, in UTC.
 pub fn format_exact(then: Timestamp) -> String {
-    then.to_zoned(TimeZone::UTC)
+    then.to_zoned_datetime(TimeZone::UTC)
         .strftime("%Y-%m-%d %H:%M:%S UTC")
         .to_string()
 }

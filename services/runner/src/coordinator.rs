@@ -331,7 +331,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                 return Ok(found.map(|(_, record)| record));
             }
             let is_held = self.router.returns.list_held().any(|held| held == step);
-            let published = Some(step).filter(|_| !is_held).into_iter();
+            let published = (!is_held).then_some(step).into_iter();
             let is_refill = self
                 .dispatcher
                 .needs_refill(self.router.count_used_sizes(), published)

@@ -5,7 +5,7 @@
 //! After a period in which all workers were busy, two attempts may start right after each other. A batch takes one
 //! turn.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result};
 use futures::StreamExt as _;
@@ -42,7 +42,7 @@ async fn connect(task: &Task) -> Result<Queue> {
 }
 
 /// Publishes turns until it is dropped, if the run has a rate.
-pub async fn issue_turns(task: &Task) -> Infallible {
+pub async fn issue_turns(task: &Task) -> ! {
     let Some(rate) = task
         .spec
         .run
@@ -51,11 +51,11 @@ pub async fn issue_turns(task: &Task) -> Infallible {
         .as_ref()
         .and_then(pieces::Parsed::value)
     else {
-        return std::future::pending().await;
+        std::future::pending().await
     };
     let mut ticks = tokio::time::interval(rate.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut publish = async || -> Result<Infallible> {
+    let mut publish = async || -> Result<!> {
         let queue = connect(task).await?;
         loop {
             ticks.tick().await;

@@ -82,7 +82,7 @@ impl Message {
             pieces => (PieceId::JOIN, Piece::NONE, encode_object(pieces)),
         };
         [
-            postcard::to_stdvec(&(self.start, self.step, id, piece))
+            postcard::to_vec(&(self.start, self.step, id, piece))
                 .expect("a Vec takes all that is written"),
             rest,
         ]

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use apply_engine::from_kube_time;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta};
 use kube::core::{NotUsed, Object};
@@ -408,7 +409,7 @@ fn find_template_change(entries: &[ManagedFieldsEntry]) -> Option<Timestamp> {
     entries
         .iter()
         .filter(has_template)
-        .filter_map(|entry| Some(entry.time.as_ref()?.0))
+        .filter_map(|entry| Some(from_kube_time(entry.time.as_ref()?.0)))
         .max()
 }
 
@@ -439,7 +440,10 @@ pub fn describe_pod(pod: &PodObject) -> Option<ObservedPod> {
         .chain([&*owner.name])
         .collect();
     let images = pod.spec.list_images(metadata.annotations.as_ref(), &names);
-    let created = metadata.creation_timestamp.as_ref().map(|time| time.0);
+    let created = metadata
+        .creation_timestamp
+        .as_ref()
+        .map(|time| from_kube_time(time.0));
     Some(ObservedPod {
         owner,
         problem,

@@ -75,7 +75,7 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
     let mut failures = failures.into_iter();
     let first = failures.next();
     for other in failures {
-        other.report(&ui.program);
+        _ = other.report(&ui.program);
     }
     first.map_or(Ok(()), Err)
 }

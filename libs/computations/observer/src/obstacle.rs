@@ -96,11 +96,11 @@ fn has_sanitizer(program: &Path) -> Option<bool> {
         parse(&header[40..48]),
         parse(&header[60..62]) * SECTION_BYTES as u64,
     )?;
-    let mut sections = sections.chunks_exact(SECTION_BYTES);
+    let (sections, _) = sections.as_chunks::<SECTION_BYTES>();
     let symbols = sections
-        .clone()
+        .iter()
         .find(|section| parse(&section[4..8]) == DYNAMIC_SYMBOLS)?;
-    let names = sections.nth(parse(&symbols[40..44]) as usize)?;
+    let names = sections.get(parse(&symbols[40..44]) as usize)?;
     let names = read(parse(&names[24..32]), parse(&names[32..40]))?;
     Some(
         SANITIZER_MARKS

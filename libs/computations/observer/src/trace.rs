@@ -300,7 +300,7 @@ impl TraceBuilder {
                 .path
                 .strip_prefix(from)
                 .ok()
-                .filter(|below| *below != "")?;
+                .filter(|below| !below.is_empty())?;
             Some(FileUse {
                 path: to.join(below),
                 before: None,

@@ -266,8 +266,8 @@ impl Executor {
             return Ok(None);
         }
         let begin = bundle.end();
-        let out = Some(job.folders.out)
-            .filter(|_| job.template.uses_out() || job.watch.is_some_and(CommandWatch::collects));
+        let out = (job.template.uses_out() || job.watch.is_some_and(CommandWatch::collects))
+            .then_some(job.folders.out);
         let ran = self.run_attempt(job, out, bundle);
         out.into_iter().for_each(remove_folder);
         if !matches!(ran, Ok(Some(_))) {

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use walkdir::WalkDir;
+use walkdir::{WalkDir, os::unix::PermissionsExt as _};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::{

@@ -66,6 +66,6 @@ impl Signature {
 
 /// Returns a hash of a value, the same in every process.
 pub fn hash_value(value: &impl Serialize) -> u64 {
-    let bytes = postcard::to_stdvec(value).expect("the hashed types have a known length");
+    let bytes = postcard::to_vec(value).expect("the hashed types have a known length");
     PieceId::from_hash(Sha256::new_with_prefix(bytes)).to_number()
 }

@@ -8,7 +8,7 @@ use axum::{
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use contests::chart::format_color_classes;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use sha2::{Digest as _, Sha256};
 
 use crate::Texts;
@@ -79,17 +79,11 @@ pub struct Page {
     /// Status of the response.
     pub status: StatusCode,
     /// The HTML.
-    pub markup: Markup,
+    pub markup: Html,
 }
 
 impl Page {
-    pub(crate) fn new(
-        texts: &Texts,
-        title: &str,
-        styles: &str,
-        head: &Markup,
-        body: &Markup,
-    ) -> Self {
+    pub(crate) fn new(texts: &Texts, title: &str, styles: &str, head: &Html, body: &Html) -> Self {
         let markup = html! {
             (DOCTYPE)
             html lang=(texts.language) {
@@ -100,7 +94,7 @@ impl Page {
                     // Saves each phone a request.
                     link rel="icon" href="data:,";
                     title { (title) }
-                    style { (PreEscaped(styles)) }
+                    style { (Html::from_already_escaped(styles.to_owned())) }
                     (head)
                 }
                 body { (body) }

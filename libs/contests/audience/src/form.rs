@@ -7,7 +7,7 @@ use contests::{
     definition::{BallotField, CHOICE_SEPARATOR, FieldType, JUDGE_FIELD, MAX_INTEGER, VoterProof},
 };
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{Page, Texts, document::PHONE_STYLES, schedule::render_schedule, vote_path};
 
@@ -56,7 +56,7 @@ impl Answers {
     }
 
     /// Renders the hidden inputs of every form.
-    pub(crate) fn render_hidden(&self, round: Round) -> Markup {
+    pub(crate) fn render_hidden(&self, round: Round) -> Html {
         // A form that comes back keeps its value, so that sending it again makes no second ballot.
         let nonce = self
             .list(NONCE)
@@ -128,7 +128,7 @@ pub enum Notice {
 }
 
 impl Notice {
-    pub(crate) fn render(self, texts: &Texts) -> Markup {
+    pub(crate) fn render(self, texts: &Texts) -> Html {
         let message = match self {
             Self::WrongCode => &texts.wrong_code,
             Self::NeedsCookie => &texts.needs_cookie,
@@ -205,7 +205,7 @@ impl<'a> Form<'a> {
         Page::new(texts, &definition.title, &PHONE_STYLES, &html! {}, &body)
     }
 
-    fn render_voter(&self, texts: &Texts) -> Markup {
+    fn render_voter(&self, texts: &Texts) -> Html {
         let label = match self.definition.audience.map(|audience| audience.voters) {
             Some(VoterProof::Code) => &texts.code,
             Some(VoterProof::Anyone) | None if self.definition.voters.required => &texts.name,
@@ -218,13 +218,13 @@ impl<'a> Form<'a> {
         }
     }
 
-    fn render_fault(&self, texts: &Texts, field: &str) -> Markup {
+    fn render_fault(&self, texts: &Texts, field: &str) -> Html {
         // The focus makes the browser scroll to the first one.
         let is_wrong = self.wrong_fields.iter().any(|name| name == field);
         html! { @if is_wrong { span.fault role="alert" tabindex="-1" autofocus { (texts.check_answer) } } }
     }
 
-    fn render_field(&self, texts: &Texts, field: &BallotField) -> Markup {
+    fn render_field(&self, texts: &Texts, field: &BallotField) -> Html {
         // A field that draws is required too, so that nobody votes by lot by mistake.
         let name = &field.name;
         let is_required = !field.optional;

@@ -2,14 +2,14 @@
 
 use std::fmt::Write as _;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use qrcodegen::{QrCode, QrCodeEcc};
 
 /// Width of the light margin that scanners need, in modules.
 const MARGIN: i32 = 4;
 
 /// Returns a QR code as SVG, black on white in any theme. Empty if the text is too long for one.
-pub fn draw_qr_code(text: &str) -> Markup {
+pub fn draw_qr_code(text: &str) -> Html {
     let Ok(code) = QrCode::encode_text(text, QrCodeEcc::Medium) else {
         return html! {};
     };

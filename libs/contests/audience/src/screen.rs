@@ -12,7 +12,7 @@ use contests::{
     definition::{Audience, MAX_VALUES, Visibility, VoterProof},
     gate::ContestState,
 };
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use self::rows::{Board, Row};
 use crate::{
@@ -73,7 +73,7 @@ impl Screen<'_> {
             }
             (self.render_live(texts).markup)
             p #offline.warning hidden { (texts.offline) }
-            script data-live=(self.live_path) { (PreEscaped(SCREEN_SCRIPT)) }
+            script data-live=(self.live_path) { (Html::from_already_escaped_const(SCREEN_SCRIPT)) }
         };
         Page::new(texts, &definition.title, &SCREEN_STYLES, &head, &body)
     }
@@ -123,7 +123,7 @@ impl Screen<'_> {
         }
     }
 
-    fn render_row(&self, row: &Row, position: usize) -> Markup {
+    fn render_row(&self, row: &Row, position: usize) -> Html {
         // No text of a ballot begins with a space.
         let Some(label) = &row.label else {
             return html! { li.covered data-key={ " " (position) } { "?" } };
@@ -144,7 +144,7 @@ impl Screen<'_> {
         }
     }
 
-    fn render_headline(&self, texts: &Texts, rows: &[Row]) -> Markup {
+    fn render_headline(&self, texts: &Texts, rows: &[Row]) -> Html {
         let Standings {
             state,
             hidden,
@@ -192,7 +192,7 @@ impl Screen<'_> {
 }
 
 /// Renders who has a place.
-fn render_names(class: &str, place: &str, names: &[&str]) -> Markup {
+fn render_names(class: &str, place: &str, names: &[&str]) -> Html {
     let joined = names.join(" · ");
     html! {
         @if names.len() == 1 || joined.chars().count() <= MAX_HEADLINE_LETTERS {

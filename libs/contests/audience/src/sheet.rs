@@ -9,7 +9,7 @@ use contests::{
     definition::{BallotField, FieldType, JUDGE_FIELD, VoterProof},
 };
 use jiff::Timestamp;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use crate::{
     Answers, Notice, Page, Texts,
@@ -255,7 +255,7 @@ impl Sheet<'_> {
                 @if has_codes { p { a href={ (vote_path(&definition.name)) "?other=1" } { (texts.other_code) } } }
                 @if notice != Some(Notice::Preview) {
                     script data-draft=(name_draft(definition)) data-owner={ (self.round) " " (self.voter) }
-                        data-count=(texts.unsaved_count) data-notice=(texts.has_unsaved) { (PreEscaped(SHEET_SCRIPT)) }
+                        data-count=(texts.unsaved_count) data-notice=(texts.has_unsaved) { (Html::from_already_escaped_const(SHEET_SCRIPT)) }
                 }
             }
         };
@@ -269,7 +269,7 @@ impl Sheet<'_> {
         (label, row): (&str, &str),
         is_required: bool,
         wrong: &[String],
-    ) -> Markup {
+    ) -> Html {
         let name = name_input(field, row);
         let (mode, length) = choose_input(field);
         let typed = self.answers.get(&name);

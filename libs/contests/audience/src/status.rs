@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hasher as _};
 use axum::http::StatusCode;
 use contests::{Definition, FieldValue, definition::BallotField, gate::ContestState};
 use jiff::Timestamp;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use crate::{
     Page, ReceiptLink, Texts,
@@ -99,7 +99,7 @@ pub fn show_outcome(
             @if let Some(path) = &awaited {
                 // The broker has the changes of a sheet now.
                 @let draft = matches!(outcome, Outcome::Received(link) if link.scores > 0).then(|| name_draft(definition));
-                script data-next=(path) data-draft=[draft] { (PreEscaped(RECEIPT_SCRIPT)) }
+                script data-next=(path) data-draft=[draft] { (Html::from_already_escaped_const(RECEIPT_SCRIPT)) }
             } @else {
                 @if state == ContestState::Closed { (render_lost(texts, definition, false)) }
                 @if let Some(label) = again { a.button href=(vote_path(&definition.name)) { (label) } }
@@ -170,13 +170,13 @@ pub fn show_state(
 }
 
 /// Renders the head of a page that loads again once the server has another `body`.
-fn render_reload(body: &Markup) -> Markup {
+fn render_reload(body: &Html) -> Html {
     let mut hasher = DefaultHasher::new();
-    hasher.write(body.0.as_bytes());
+    hasher.write(body.clone().into_string().as_bytes());
 
     html! {
         noscript { meta http-equiv="refresh" content=(RELOAD_SECONDS); }
-        script data-wait-version=(hasher.finish()) data-seconds=(RELOAD_SECONDS) { (PreEscaped(WAIT_SCRIPT)) }
+        script data-wait-version=(hasher.finish()) data-seconds=(RELOAD_SECONDS) { (Html::from_already_escaped_const(WAIT_SCRIPT)) }
     }
 }
 
@@ -199,18 +199,18 @@ pub fn show_late_form(texts: &Texts, definition: &Definition, state: ContestStat
 
 /// Renders the changes that a judge has not saved. `is_late` says that the last form was refused; otherwise, only its
 /// answer may have been lost.
-fn render_lost(texts: &Texts, definition: &Definition, is_late: bool) -> Markup {
+fn render_lost(texts: &Texts, definition: &Definition, is_late: bool) -> Html {
     let unconfirmed = (!is_late).then_some(&texts.unconfirmed_changes);
     html! {
         @if has_sheet(definition) {
             div #lost .notice hidden { (texts.lost_changes) }
-            script data-draft=(name_draft(definition)) data-unconfirmed=[unconfirmed] { (PreEscaped(SHEET_SCRIPT)) }
+            script data-draft=(name_draft(definition)) data-unconfirmed=[unconfirmed] { (Html::from_already_escaped_const(SHEET_SCRIPT)) }
         }
     }
 }
 
 /// Renders those changes, and the way to the results.
-fn render_close(texts: &Texts, definition: &Definition, is_late: bool) -> Markup {
+fn render_close(texts: &Texts, definition: &Definition, is_late: bool) -> Html {
     html! {
         (render_lost(texts, definition, is_late))
         @if has_results(definition, ContestState::Closed) {

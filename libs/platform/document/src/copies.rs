@@ -97,7 +97,7 @@ pub fn check_copies(text: &str) -> Result<(), Box<Problem>> {
 
     // After a syntax error, the parser has made copies for the values that it leaves open, too.
     while !counter.open.is_empty() {
-        counter.count_event(&Event::MappingEnd)?;
+        counter.count_event(&Event::mapping_end())?;
     }
     Ok(())
 }
@@ -113,24 +113,26 @@ impl CopyCounter {
         };
 
         match event {
-            Event::Scalar(text, _, anchor, _) => {
-                size.text_bytes += text.len();
-                size.is_merge_key = text == "<<" || tag.is_some();
-                self.end_value(size, *anchor, false)
+            Event::Scalar {
+                value, anchor_id, ..
+            } => {
+                size.text_bytes += value.len();
+                size.is_merge_key = value == "<<" || tag.is_some();
+                self.end_value(size, *anchor_id, false)
             }
-            Event::Alias(anchor) => {
-                let size = self.anchors.get(anchor).copied().unwrap_or(size);
+            Event::Alias { anchor_id, .. } => {
+                let size = self.anchors.get(anchor_id).copied().unwrap_or(size);
                 self.end_value(size, 0, true)
             }
-            Event::SequenceStart(_, anchor, _) | Event::MappingStart(_, anchor, _) => {
+            Event::SequenceStart { anchor_id, .. } | Event::MappingStart { anchor_id, .. } => {
                 self.open.push(OpenValue {
-                    anchor: *anchor,
+                    anchor: *anchor_id,
                     is_merged,
                     size,
                 });
                 Ok(())
             }
-            Event::SequenceEnd | Event::MappingEnd => match self.open.pop() {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => match self.open.pop() {
                 Some(value) => self.end_value(value.size, value.anchor, value.is_merged),
                 None => Ok(()),
             },

@@ -10,7 +10,6 @@ use std::{
 use document::amounts::format_bytes;
 use rustls::{
     ClientConfig, InconsistentKeys, RootCertStore,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
     sign::{CertifiedKey, SingleCertAndKey},
 };
@@ -153,7 +152,7 @@ impl Certificates {
                 "the client certificate needs a key in PEM format, without a passphrase",
             )
         })?;
-        let key = ring::default_provider().key_provider.load_private_key(key);
+        let key = crate::create_provider().key_provider.load_private_key(key);
         let key = key.map_err(|error| {
             io::Error::other(format!("the client key is not supported: {error}"))
         })?;

@@ -6,7 +6,11 @@ mod seal;
 
 use std::{io, sync::Arc};
 
-use rustls::{ClientConfig, RootCertStore, crypto::ring, pki_types::ServerName};
+use rustls::{
+    ClientConfig, RootCertStore,
+    crypto::{CryptoProvider, ring},
+    pki_types::ServerName,
+};
 use tokio::io::{AsyncRead, AsyncWrite};
 pub use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -16,11 +20,20 @@ pub use self::{
     seal::{SealingKey, generate_secret},
 };
 
+/// Returns the TLS provider of all programs.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum algorithms, but keeps the runner and the wheel small"
+)]
+pub fn create_provider() -> CryptoProvider {
+    ring::default_provider()
+}
+
 /// Installs ring as the TLS provider of the process. Must be called before an HTTPS client is created; further calls do
 /// nothing.
 pub fn install_tls() {
     // Fails if a provider is installed already, which is fine.
-    let _ = ring::default_provider().install_default();
+    let _ = create_provider().install_default();
 }
 
 /// Reads the system's root certificates, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`. Skips unreadable certificates:
@@ -61,7 +74,7 @@ pub fn create_connector(
 }
 
 fn create_config(roots: impl Into<Arc<RootCertStore>>) -> io::Result<ClientConfig> {
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let config = ClientConfig::builder_with_provider(Arc::new(create_provider()));
     let config = config
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?;

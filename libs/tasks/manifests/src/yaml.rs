@@ -68,7 +68,7 @@ impl ParseBudget {
 
 /// Returns true if YAML 1.1 and 1.2 parsers both read the unquoted text as a string.
 pub fn is_plain_text(text: &str) -> bool {
-    let resolved = scalar::resolve_scalar(scalar::Tag::None, text, ScalarStyle::Plain);
+    let resolved = scalar::resolve_scalar(scalar::Tag::None, text, ScalarStyle::plain());
     // Parsers disagree about numbers such as 0o17, 1_000 and 1:30. A letter that occurs in no such number makes the
     // text a string for all of them.
     let number_like = text.starts_with(|c: char| c.is_ascii_digit() || matches!(c, '+' | '.'))
@@ -157,12 +157,12 @@ impl Reader<'_, '_> {
         span: &Span,
         report: &mut Report,
     ) -> Result<(), Stop> {
-        if let Some((text, ScalarStyle::Plain)) = event.scalar() {
+        if let Some((text, ScalarStyle::Plain { .. })) = event.scalar() {
             invisible::check_plain_scalar(text, span_start(span), report);
         }
         match event {
-            Event::DocumentStart(..) => self.builder.begin_document(span_start(span)),
-            Event::DocumentEnd => {
+            Event::DocumentStart { .. } => self.builder.begin_document(span_start(span)),
+            Event::DocumentEnd { .. } => {
                 if let Some(root) = self.builder.end_document().filter(|root| !root.is_null()) {
                     self.documents.push(Document {
                         index: self.index,

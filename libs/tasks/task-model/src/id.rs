@@ -157,11 +157,15 @@ macro_rules! define_label {
 
 define_label!(
     /// Name of a tenant. An RFC 1035 label, so it can be used in storage keys, Kubernetes labels and metrics.
-    TenantName, "tenant", 40
+    TenantName,
+    "tenant",
+    40
 );
 define_label!(
     /// Name of a task, unique among the tenant's tasks that are not deleted. An RFC 1035 label.
-    TaskName, "task name", 52
+    TaskName,
+    "task name",
+    52
 );
 
 /// Returns true for an RFC 1035 label of at most `max` bytes.

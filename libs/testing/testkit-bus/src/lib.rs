@@ -53,7 +53,7 @@ impl Bus for RecordingBus {
         if is_check
             && self
                 .refused_checks
-                .fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1))
+                .try_update(Relaxed, Relaxed, |left| left.checked_sub(1))
                 .is_ok()
         {
             return Err(PublishError::Unknown);

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use apply_engine::to_kube_time;
 use jiff::Timestamp;
 use k8s_openapi::{
     api::coordination::v1::{Lease, LeaseSpec},
@@ -84,7 +85,7 @@ impl Candidate {
 
     /// Returns the Lease with this process as its holder. Keeps the open writes of the previous one.
     fn prepare_lease(&self, name: &LeaseName, lease: Lease) -> Lease {
-        let now = MicroTime(Timestamp::now());
+        let now = MicroTime(to_kube_time(Timestamp::now()));
         let transitions = lease
             .spec
             .as_ref()

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use apply_engine::to_kube_time;
 use jiff::Timestamp;
 use k8s_openapi::{api::coordination::v1::Lease, apimachinery::pkg::apis::meta::v1::MicroTime};
 use tokio::{sync::mpsc, time::Instant};
@@ -95,7 +96,7 @@ impl<'a> LeaseKeeper<'a> {
         let mut lease = self.lease.clone();
         self.writes.annotate_lease(&mut lease);
         if let Some(spec) = &mut lease.spec {
-            spec.renew_time = Some(MicroTime(Timestamp::now()));
+            spec.renew_time = Some(MicroTime(to_kube_time(Timestamp::now())));
         }
         self.candidate
             .workloads

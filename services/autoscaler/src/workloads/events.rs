@@ -1,5 +1,6 @@
 //! Writes Events on workloads, which `kubectl describe` shows.
 
+use apply_engine::to_kube_time;
 use jiff::Timestamp;
 use k8s_openapi::{
     api::core::v1::{Event, EventSource, ObjectReference},
@@ -90,8 +91,8 @@ fn describe_event(
         message: Some(message[..end].to_owned()),
         type_: Some(event.severity().to_owned()),
         count: Some(1),
-        first_timestamp: Some(Time(now)),
-        last_timestamp: Some(Time(now)),
+        first_timestamp: Some(Time(to_kube_time(now))),
+        last_timestamp: Some(Time(to_kube_time(now))),
         reporting_component: Some(FIELD_MANAGER.to_owned()),
         source: Some(EventSource {
             component: Some(FIELD_MANAGER.to_owned()),

@@ -1,5 +1,6 @@
 //! Lists the pods of a workload and chooses which ones a Deployment removes first.
 
+use apply_engine::from_kube_time;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use kube::api::{Api, ApiResource, ListParams, NotUsed, Object, Patch, PatchParams};
@@ -46,7 +47,7 @@ impl Workloads {
         let mut creation_times = pods
             .iter()
             .filter_map(|pod| pod.metadata.creation_timestamp.as_ref());
-        Ok(creation_times.any(|created| created.0 < time))
+        Ok(creation_times.any(|created| from_kube_time(created.0) < time))
     }
 
     async fn read_pods(&self, workload: &WorkloadRef) -> Result<Vec<PodObject>, ClusterError> {

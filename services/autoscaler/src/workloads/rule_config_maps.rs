@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use apply_engine::from_kube_time;
 use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -75,7 +76,7 @@ fn read_config_map(config_map: ConfigMap) -> RuleConfigMap {
     RuleConfigMap {
         created: metadata
             .creation_timestamp
-            .map(|time| time.0)
+            .map(|time| from_kube_time(time.0))
             .unwrap_or_default(),
         namespace: metadata.namespace.unwrap_or_default(),
         name: metadata.name.unwrap_or_default(),

@@ -1,5 +1,6 @@
 //! Finds out who set the number of replicas. Pure.
 
+use apply_engine::from_kube_time;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use scaling::ReplicasWriter;
@@ -32,7 +33,7 @@ impl ReplicasWrite {
         Self {
             writer,
             is_ours,
-            at: entry.time.as_ref().map(|time| time.0),
+            at: entry.time.as_ref().map(|time| from_kube_time(time.0)),
         }
     }
 }

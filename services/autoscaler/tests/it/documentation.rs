@@ -145,7 +145,7 @@ fn the_guides_show_the_code_that_the_tests_compile() {
 
 #[tokio::test]
 async fn rules_can_use_a_source_of_another_crate() {
-    let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
+    let today = Timestamp::now().to_zoned_datetime(TimeZone::UTC).date();
     // The day may change during the test.
     let tomorrow = today.tomorrow().unwrap();
     let text = format!(

@@ -36,7 +36,7 @@ fn create(settings: SourceSettings) -> Result<Arc<dyn Source>, SourceError> {
 #[async_trait]
 impl Source for PlannedLoad {
     async fn measure(&self, query: &Query) -> Result<Measurement, SourceError> {
-        let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
+        let today = Timestamp::now().to_zoned_datetime(TimeZone::UTC).date();
         let Some(load) = self.0.get(&today) else {
             return Ok(Measurement::Missing(MissingReason::Empty));
         };

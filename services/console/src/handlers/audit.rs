@@ -5,7 +5,7 @@ use axum::{
     http::{HeaderMap, HeaderValue},
 };
 use jiff::Timestamp;
-use maud::Markup;
+use maud::Html;
 
 use super::{TableQuery, system::count_waiting_ballots};
 use crate::{error::PageError, page, session::PageReader};
@@ -14,7 +14,7 @@ pub async fn show_page(
     reader: PageReader,
     Path(name): Path<String>,
     Query(asked): Query<TableQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let client = &reader.client;
     let (audit, waiting, contest) = tokio::join!(
         client.audit(&name),
@@ -36,7 +36,7 @@ pub async fn show_changes(
     reader: PageReader,
     Path(name): Path<String>,
     Query(asked): Query<TableQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let (audit, waiting) = tokio::join!(
         reader.client.audit(&name),
         count_waiting_ballots(&reader.client)

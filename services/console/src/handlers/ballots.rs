@@ -101,7 +101,7 @@ fn parse_time(text: &str) -> String {
     let of_form = || {
         text.parse::<DateTime>()
             .ok()?
-            .to_zoned(TimeZone::UTC)
+            .to_zoned_datetime(TimeZone::UTC)
             .ok()
             .map(|at| at.timestamp())
     };

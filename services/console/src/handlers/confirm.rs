@@ -6,7 +6,7 @@ use axum::{
     response::Redirect,
 };
 use client::{DeletionOptions, RevisionOptions};
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use task_model::{OnFailure, Revision};
 
@@ -35,7 +35,7 @@ pub async fn show_delete_form(
     reader: PageReader,
     Path(id): Path<String>,
     Query(asked): Query<DeletionForm>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let options = DeletionOptions::from(asked);
     let task = reader.client.get_status(&id).await?;
     let plan = reader
@@ -104,7 +104,7 @@ pub async fn show_revert_form(
     reader: PageReader,
     Path(id): Path<String>,
     Query(asked): Query<RevertQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let task = reader.client.get_status(&id).await?;
     Ok(page::confirm_revert(&task, asked.to, reader.signed_in()))
 }

@@ -10,7 +10,7 @@ use axum::{
 };
 use client::{Client, Error, Lines};
 use jiff::Timestamp;
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 
 use super::system::count_waiting_ballots;
@@ -41,9 +41,9 @@ impl ContestQuery {
 }
 
 /// Returns a hash of the live part, which serves as its version.
-pub(super) fn hash_live_part(live: &Markup) -> String {
+pub(super) fn hash_live_part(live: &Html) -> String {
     let mut hasher = DefaultHasher::new();
-    live.0.hash(&mut hasher);
+    live.clone().into_string().hash(&mut hasher);
     format!("{:016x}", hasher.finish())
 }
 

@@ -10,7 +10,7 @@ use axum::{
 use client::{Client, Lines};
 use contests::{Definition, standings::StandingsWithHistory};
 use futures::future::OptionFuture;
-use maud::Markup;
+use maud::Html;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -49,7 +49,7 @@ struct StandingsStream {
 
 /// Change of the page: its live part, the version of that part, and the announcement.
 struct PageChange {
-    live: Markup,
+    live: Html,
     version: String,
     announcement: String,
 }

@@ -9,7 +9,7 @@ use axum::{
 use client::Contest;
 use contests::gate::ContestState;
 use futures::{StreamExt as _, stream};
-use maud::Markup;
+use maud::Html;
 
 use super::TableQuery;
 use crate::{
@@ -67,7 +67,7 @@ fn place_of(state: ContestState) -> u8 {
 pub async fn show_page(
     reader: PageReader,
     Query(asked): Query<TableQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     Ok(page::contests(
         &read_contests(&reader, asked.page).await?,
         reader.signed_in(),
@@ -78,7 +78,7 @@ pub async fn show_page(
 pub async fn show_changes(
     reader: PageReader,
     Query(asked): Query<TableQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let list = read_contests(&reader, asked.page).await?;
     let headers = HeaderMap::from_iter([(super::PAUSE_HEADER, HeaderValue::from_static("2000"))]);
     Ok((headers, page::contests_live(&list)))

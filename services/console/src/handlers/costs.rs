@@ -2,14 +2,14 @@
 
 use axum::{extract::Query, http::header, response::IntoResponse};
 use client::UsageSelection;
-use maud::Markup;
+use maud::Html;
 
 use crate::{error::PageError, page, session::PageReader};
 
 pub async fn show_page(
     reader: PageReader,
     Query(asked): Query<UsageSelection>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     Ok(page::render_costs(
         &reader.client.get_usage(&asked).await?,
         &asked.tenant,

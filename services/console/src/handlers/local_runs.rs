@@ -11,7 +11,7 @@ use axum::{
 };
 use bootstrap::http::{is_from_this_computer, stream_written};
 use client::{Client, Error, Refusal, RunOutput, TaskFilter};
-use maud::Markup;
+use maud::Html;
 use pieces::{
     IoContext as _,
     local::{LocalRuns, RunFolder},
@@ -147,7 +147,7 @@ pub async fn show_page(
     reader: PageReader,
     runs: VisibleRuns,
     Path(key): Path<String>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let run = runs.find(&reader.client, &key).await?;
     let (view, folder) =
         read_files(move || Ok((read_view(&run)?, run.read_working_folder()?))).await?;
@@ -163,7 +163,7 @@ pub async fn show_table(
     runs: VisibleRuns,
     Path(key): Path<String>,
     Query(order): Query<TableOrder>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let run = runs.find(&reader.client, &key).await?;
     let base = format!("/runs/{}", run.key());
     let read = move || {
@@ -186,7 +186,7 @@ pub async fn show_changes(
     reader: PageReader,
     runs: VisibleRuns,
     Path(key): Path<String>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let run = runs.find(&reader.client, &key).await?;
     let view = read_files(move || read_view(&run)).await?;
     let name = &view.status.name;

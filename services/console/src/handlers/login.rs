@@ -9,7 +9,7 @@ use axum::{
     response::{AppendHeaders, IntoResponse, Redirect, Response},
 };
 use client::{Client, Error};
-use maud::Markup;
+use maud::Html;
 use reqwest::Url;
 use serde::Deserialize;
 
@@ -41,7 +41,7 @@ pub struct LoginForm {
 pub async fn show_form(
     State(service): State<ConsoleService>,
     Query(asked): Query<LoginQuery>,
-) -> Markup {
+) -> Html {
     render_form(
         &service,
         LoginPage {
@@ -53,7 +53,7 @@ pub async fn show_form(
 }
 
 /// Renders the login page, with the provider if the API names one in time.
-pub(super) async fn render_form(service: &ConsoleService, content: LoginPage<'_>) -> Markup {
+pub(super) async fn render_form(service: &ConsoleService, content: LoginPage<'_>) -> Html {
     let provider =
         tokio::time::timeout(PROVIDER_TIMEOUT, service.client.get_login_provider()).await;
     let issuer = provider

@@ -11,7 +11,7 @@ use axum::{
     response::{Response, sse::Event},
 };
 use client::{Client, Error, Lines, LogSelection};
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use serde_json::json;
 use task_model::text::split_log_line;
@@ -113,7 +113,7 @@ pub async fn show_page(
     reader: PageReader,
     Path(id): Path<String>,
     Query(asked): Query<LogQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let task = reader.client.get_status(&id).await?;
     let lines = read_lines(&reader.client, &id, &asked).await?;
     Ok(page::logs(
@@ -131,7 +131,7 @@ pub async fn show_changes(
     reader: PageReader,
     Path(id): Path<String>,
     Query(asked): Query<LogQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let lines = read_lines(&reader.client, &id, &asked).await?;
     let headers = HeaderMap::from_iter([(PAUSE_HEADER, HeaderValue::from_static("5000"))]);
     Ok((headers, page::logs_live(&lines)))

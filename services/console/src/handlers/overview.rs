@@ -13,7 +13,7 @@ use client::{BoardSelection, Client, Contest, Error, ServiceWorkload, TaskFilter
 use contests::gate::ContestState;
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use maud::Markup;
+use maud::Html;
 pub use older_tasks::OlderTasks;
 use scaling::RecordedDecision;
 use serde_json::Value;
@@ -71,7 +71,7 @@ pub async fn show_changes(
     State(service): State<ConsoleService>,
     reader: PageReader,
     runs: VisibleRuns,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let overview = Box::pin(read_overview(
         &service,
         &reader.client,

@@ -9,7 +9,7 @@ use axum::{
 };
 use client::{BoardSelection, Client, ServiceVersions, TaggedBoard};
 use jiff::Timestamp;
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 use version_board::ServiceRow;
@@ -79,7 +79,7 @@ pub async fn show_board(
     State(service): State<ConsoleService>,
     reader: PageReader,
     Query(asked): Query<BoardQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     Ok(page::releases(
         &read_board(&reader.client, &asked).await?,
         service.is_simulated,
@@ -91,7 +91,7 @@ pub async fn show_board(
 pub async fn show_board_changes(
     reader: PageReader,
     Query(asked): Query<BoardQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let board = read_board(&reader.client, &asked).await?;
     let headers = [
         (PAUSE_HEADER, HeaderValue::from_static("2000")),
@@ -216,10 +216,7 @@ async fn read_service(client: &Client, name: &str) -> Result<ServiceDetails, Pag
     })
 }
 
-pub async fn show_service(
-    reader: PageReader,
-    Path(name): Path<String>,
-) -> Result<Markup, PageError> {
+pub async fn show_service(reader: PageReader, Path(name): Path<String>) -> Result<Html, PageError> {
     Ok(page::service(
         &read_service(&reader.client, &name).await?,
         reader.signed_in(),
@@ -230,7 +227,7 @@ pub async fn show_service(
 pub async fn show_service_changes(
     reader: PageReader,
     Path(name): Path<String>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let headers = HeaderMap::from_iter([(PAUSE_HEADER, HeaderValue::from_static("2000"))]);
     Ok((
         headers,

@@ -1,7 +1,7 @@
 //! Differences between two revisions of a task.
 
 use axum::extract::{Path, Query};
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use task_model::Revision;
 
@@ -23,7 +23,7 @@ pub async fn show_page(
     reader: PageReader,
     Path(id): Path<String>,
     Query(DiffQuery { from, to }): Query<DiffQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let client = &reader.client;
     let task = client.get_status(&id).await?;
     let (old, new) = tokio::join!(

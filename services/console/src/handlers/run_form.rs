@@ -87,9 +87,7 @@ pub async fn run_computation(
         is_simulated,
         ..RunForm::default()
     };
-    let files = read_parts(multipart, &mut form, MAX_INPUT_BYTES)
-        .await
-        .map_err(|problem| vec![problem]);
+    let files = read_parts(multipart, &mut form, MAX_INPUT_BYTES).await;
     let inputs = files.map(|files| files.into_iter().map(|(_, file)| file).collect());
     let last = match form.text("task") {
         "" => Ok(None),
@@ -195,12 +193,12 @@ async fn read_parts(
     mut multipart: Multipart,
     form: &mut RunForm,
     max_bytes: usize,
-) -> Result<Vec<(String, InputFile)>, Problem> {
+) -> Result<Vec<(String, InputFile)>, Vec<Problem>> {
     let mut inputs = Vec::new();
     while let Some(part) = multipart
         .next_field()
         .await
-        .map_err(|error| explain_unreadable(&error, max_bytes))?
+        .map_err(|error| vec![explain_unreadable(&error, max_bytes)])?
     {
         let name = part.name().unwrap_or_default().to_owned();
         let file_name = part.file_name().map(str::to_owned);
@@ -210,7 +208,7 @@ async fn read_parts(
         let content = part
             .bytes()
             .await
-            .map_err(|error| explain_unreadable(&error, max_bytes))?;
+            .map_err(|error| vec![explain_unreadable(&error, max_bytes)])?;
         match file_name {
             Some(name) if name.is_empty() => {}
             Some(file_name) => inputs.push((

@@ -9,7 +9,7 @@ use axum::{
 };
 use client::{Client, RunOutput};
 use futures::TryStreamExt as _;
-use maud::Markup;
+use maud::Html;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use pieces::{
     RunStatus,
@@ -41,7 +41,7 @@ pub async fn show_table(
     reader: PageReader,
     Path(id): Path<String>,
     Query(order): Query<TableOrder>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let task = reader.client.get_status(&id).await?;
     let table = reader
         .client

@@ -9,7 +9,7 @@ use axum::{
     response::Redirect,
 };
 use jiff::Timestamp;
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 
 use super::TableQuery;
@@ -29,7 +29,7 @@ pub async fn show_list(
     State(service): State<ConsoleService>,
     reader: PageReader,
     Query(asked): Query<TableQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     Ok(page::rules(
         &reader.client.scaling_rules().await?,
         asked.page,
@@ -43,7 +43,7 @@ pub async fn show_list(
 pub async fn show_list_changes(
     reader: PageReader,
     Query(asked): Query<TableQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     Ok((
         live_headers(),
         page::rules_live(
@@ -87,7 +87,7 @@ pub async fn show_rule(
     reader: PageReader,
     Path(name): Path<String>,
     Query(asked): Query<RuleQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     Ok(page::rule(
         &read_rule(&reader, &name, asked.since).await?,
         service.is_simulated,
@@ -100,7 +100,7 @@ pub async fn show_rule_changes(
     reader: PageReader,
     Path(name): Path<String>,
     Query(asked): Query<RuleQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     Ok((
         live_headers(),
         page::rule_live(&read_rule(&reader, &name, asked.since).await?),

@@ -7,7 +7,7 @@ use axum::{
     http::{HeaderMap, HeaderValue, StatusCode},
 };
 use client::Client;
-use maud::Markup;
+use maud::Html;
 use system_report::api::FlowOrigin;
 
 use super::{ANNOUNCEMENT_HEADER, PAUSE_HEADER, escape_header};
@@ -27,7 +27,7 @@ const PROMETHEUS_PAUSE_MILLIS: u32 = 2_500;
 pub async fn show_page(
     reader: PageReader,
     Query(asked): Query<PeriodQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     Ok(page::system::render_page(
         &reader.client.get_flow(true).await?,
         asked.since.unwrap_or(page::system::LONGEST_PERIOD),
@@ -39,7 +39,7 @@ pub async fn show_page(
 pub async fn show_changes(
     reader: PageReader,
     Query(asked): Query<PeriodQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let flow = reader.client.get_flow(true).await?;
     let pause = if flow.source == FlowOrigin::Process {
         PROCESS_PAUSE_MILLIS
@@ -60,7 +60,7 @@ pub async fn show_changes(
 }
 
 /// Shows a runbook. They are part of the public manual, so this needs no token.
-pub async fn show_runbook(reader: PageReader, Path(name): Path<String>) -> (StatusCode, Markup) {
+pub async fn show_runbook(reader: PageReader, Path(name): Path<String>) -> (StatusCode, Html) {
     match page::system::render_runbook(&name, reader.signed_in()) {
         Some(runbook) => (StatusCode::OK, runbook),
         None => (

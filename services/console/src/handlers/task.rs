@@ -8,7 +8,7 @@ use axum::{
 };
 use client::{Client, ObjectPods};
 use jiff::Timestamp;
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use task_model::{Revision, TaskStatus, api::HistoryEntry};
 use tokio::time::timeout;
@@ -30,7 +30,7 @@ pub async fn show_page(
     reader: PageReader,
     Path(id): Path<String>,
     Query(asked): Query<TaskQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let task = reader.client.get_status(&id).await?;
     let details = read_details(&reader.client, &task, TaskDetails::default()).await;
     Ok(page::task(
@@ -170,7 +170,7 @@ pub async fn show_changes(
     reader: PageReader,
     Path(id): Path<String>,
     Query(asked): Query<TaskQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let is_running = asked.run && !reader.client.get_status(&id).await?.state.is_final();
     let task = match asked.after.filter(|_| !is_running) {
         Some(after) => reader.client.wait_for_status(&id, after, LONG_POLL).await?,
@@ -208,7 +208,7 @@ pub async fn show_manifests(
     reader: PageReader,
     Path(id): Path<String>,
     Query(which): Query<RevisionQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let task = reader.client.get_status(&id).await?;
     let (sources, rendered) = tokio::join!(
         reader.client.get_sources(&id, which.revision),
@@ -233,7 +233,7 @@ pub async fn show_history(
     reader: PageReader,
     Path(id): Path<String>,
     Query(asked): Query<TableQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let task = reader.client.get_whole_status(&id).await?;
     let first = task
         .revisions

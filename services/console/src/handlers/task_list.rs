@@ -6,7 +6,7 @@ use axum::{
 };
 use client::TaskFilter;
 use jiff::Timestamp;
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use task_model::State;
 
@@ -60,7 +60,7 @@ async fn read_tasks(reader: &PageReader, asked: ListQuery) -> Result<TaskList, P
 pub async fn show_page(
     reader: PageReader,
     Query(asked): Query<ListQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let list = read_tasks(&reader, asked).await?;
     Ok(page::task_list(&list, Timestamp::now(), reader.signed_in()))
 }
@@ -69,7 +69,7 @@ pub async fn show_page(
 pub async fn show_changes(
     reader: PageReader,
     Query(asked): Query<ListQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let list = read_tasks(&reader, asked).await?;
     let headers = HeaderMap::from_iter([(super::PAUSE_HEADER, HeaderValue::from_static("2000"))]);
     Ok((headers, page::task_list_live(&list, Timestamp::now())))

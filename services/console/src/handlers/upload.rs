@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Redirect, Response},
 };
 use client::{Client, Error, Upload};
-use maud::Markup;
+use maud::Html;
 use task_model::{OnFailure, Problem, SourceFile, TaskName};
 use uuid::Uuid;
 
@@ -25,7 +25,7 @@ use crate::{
 /// Longest time that a form waits for the check of its files.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
-pub async fn show_form(reader: PageReader) -> Markup {
+pub async fn show_form(reader: PageReader) -> Html {
     page::upload(
         &UploadForm {
             key: Uuid::now_v7().to_string(),
@@ -59,7 +59,7 @@ pub async fn submit_task(reader: PageReader, multipart: Multipart) -> Response {
 pub async fn show_replace_form(
     reader: PageReader,
     Path(id): Path<String>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let task = reader.client.get_status(&id).await?;
     let text = read_last_text(&reader.client, &id)
         .await

@@ -3,7 +3,7 @@
 use client::Contest;
 use contests::{Audit, audit::Interval, audit::ProducerAudit, gate::ContestState};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     TablePage,
@@ -26,7 +26,7 @@ pub fn audit(
     number: usize,
     now: Timestamp,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let title = format!(
         "Audit of {}",
         contest.map_or(&audit.contest, |contest| &contest.title)
@@ -47,7 +47,7 @@ pub fn audit(
 }
 
 /// Renders the live part of the page. `waiting` is the number of ballots of all contests in the queues.
-pub fn audit_live(audit: &Audit, waiting: Option<u64>, number: usize, now: Timestamp) -> Markup {
+pub fn audit_live(audit: &Audit, waiting: Option<u64>, number: usize, now: Timestamp) -> Html {
     html! {
         p {
             @if audit.settled {
@@ -67,7 +67,7 @@ pub fn audit_live(audit: &Audit, waiting: Option<u64>, number: usize, now: Times
     }
 }
 
-fn render_totals(audit: &Audit, waiting: Option<u64>) -> Markup {
+fn render_totals(audit: &Audit, waiting: Option<u64>) -> Html {
     let totals = &audit.totals;
     html! {
         dl.facts {
@@ -113,7 +113,7 @@ fn format_interval(interval: Interval, waiting: Option<u64>) -> String {
 }
 
 // The roles keep the table a table for screen readers on phones, where CSS shows each row as a card.
-fn render_producers(audit: &Audit, number: usize, now: Timestamp) -> Markup {
+fn render_producers(audit: &Audit, number: usize, now: Timestamp) -> Html {
     let page = TablePage::new(number, PAGE_SIZE, audit.producers.len());
     let mut producers: Vec<_> = audit.producers.iter().collect();
     // Those that still run come first, and keep their order.
@@ -141,7 +141,7 @@ fn render_producers(audit: &Audit, number: usize, now: Timestamp) -> Markup {
     }
 }
 
-fn render_row(producer: &ProducerAudit, now: Timestamp) -> Markup {
+fn render_row(producer: &ProducerAudit, now: Timestamp) -> Html {
     html! {
         tr data-key=(producer.id) role="row" {
             th scope="row" role="rowheader" { code { (producer.id) } }

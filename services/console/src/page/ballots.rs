@@ -7,7 +7,7 @@ use contests::{
     gate::ContestState,
 };
 use jiff::{Timestamp, tz::TimeZone};
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value};
 
@@ -78,7 +78,7 @@ impl BallotLog {
 }
 
 /// Renders the log page.
-pub fn ballots(log: &BallotLog, signed_in: Option<&str>) -> Markup {
+pub fn ballots(log: &BallotLog, signed_in: Option<&str>) -> Html {
     let name = &log.definition.name;
     let content = html! {
         h1 { "Ballots of " (log.definition.title) }
@@ -107,7 +107,7 @@ pub fn render_secret_log(
     definition: &Definition,
     state: ContestState,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let title = format!("Ballots of {}", definition.title);
     let content = html! {
         h1 { (title) }
@@ -123,7 +123,7 @@ pub fn render_secret_log(
     Frame::new(&title, NavigationItem::Contests, signed_in).around(&content)
 }
 
-fn render_search(log: &BallotLog) -> Markup {
+fn render_search(log: &BallotLog) -> Html {
     let path = log.page_url(None);
     let path = path.split('?').next().unwrap_or_default();
     html! {
@@ -153,7 +153,7 @@ fn is_integer(field: &BallotField) -> bool {
     matches!(field.field_type, FieldType::Integer { .. })
 }
 
-fn render_filter(log: &BallotLog, field: &BallotField) -> Markup {
+fn render_filter(log: &BallotLog, field: &BallotField) -> Html {
     let name = field.name.as_str();
     let value = log.filter_value(&field.name);
     let title = log.definition.caption_field(name);
@@ -177,7 +177,7 @@ fn render_filter(log: &BallotLog, field: &BallotField) -> Markup {
     }
 }
 
-fn render_text_filter(log: &BallotLog, name: &str, label: &str) -> Markup {
+fn render_text_filter(log: &BallotLog, name: &str, label: &str) -> Html {
     html! {
         div {
             label for={ "q-" (name) } { (label) }
@@ -186,7 +186,7 @@ fn render_text_filter(log: &BallotLog, name: &str, label: &str) -> Markup {
     }
 }
 
-fn render_select(name: &str, values: &[(&str, &str)], chosen: &str) -> Markup {
+fn render_select(name: &str, values: &[(&str, &str)], chosen: &str) -> Html {
     html! {
         select id={ "q-" (name) } name=(name) {
             option value="" { "all" }
@@ -195,10 +195,10 @@ fn render_select(name: &str, values: &[(&str, &str)], chosen: &str) -> Markup {
     }
 }
 
-fn render_time_filter(log: &BallotLog, name: &str, label: &str) -> Markup {
+fn render_time_filter(log: &BallotLog, name: &str, label: &str) -> Html {
     let at = log.filter_value(name).parse::<Timestamp>().ok();
     let value = at.map(|at| {
-        at.to_zoned(TimeZone::UTC)
+        at.to_zoned_datetime(TimeZone::UTC)
             .strftime("%Y-%m-%dT%H:%M:%S")
             .to_string()
     });
@@ -210,7 +210,7 @@ fn render_time_filter(log: &BallotLog, name: &str, label: &str) -> Markup {
     }
 }
 
-fn render_ballots(log: &BallotLog, page: &LogPage) -> Markup {
+fn render_ballots(log: &BallotLog, page: &LogPage) -> Html {
     html! {
         @if page.ballots.is_empty() {
             div.note { p { "No ballots found" @if page.next.is_some() { "; there may be older ones" } "." } }
@@ -225,7 +225,7 @@ fn render_ballots(log: &BallotLog, page: &LogPage) -> Markup {
 }
 
 // The roles keep the table a table for screen readers on phones, where CSS shows each row as a card.
-fn render_table(log: &BallotLog, page: &LogPage) -> Markup {
+fn render_table(log: &BallotLog, page: &LogPage) -> Html {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Ballots" #ballots {
             table.cards role="table" {
@@ -247,7 +247,7 @@ fn render_table(log: &BallotLog, page: &LogPage) -> Markup {
     }
 }
 
-fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Markup {
+fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Html {
     let text = |name: &str| ballot.get(name).and_then(Value::as_str).unwrap_or_default();
     let field = |field: &BallotField| {
         let value = ballot

@@ -15,7 +15,7 @@ mod tests;
 pub use axis::Axis;
 pub use bars::{Bar, Segment, render_bars};
 pub use lines::{Line, LineChart, LineStyle};
-use maud::{Markup, html};
+use maud::{Html, html};
 pub use parts::{Part, render_columns, render_shares};
 pub use period::{Period, PeriodQuery, render_periods};
 
@@ -32,11 +32,11 @@ fn format_percent(share: f64) -> String {
 }
 
 /// Renders a dot with the color of a choice.
-pub fn render_swatch(color: Color) -> Markup {
+pub fn render_swatch(color: Color) -> Html {
     html! { span.swatch.{ (name_class(color)) } {} }
 }
 
 /// Renders the area in which the script shows values. `summary` describes it for people who do not see it.
-fn render_area(class: &str, summary: &str, content: &Markup) -> Markup {
+fn render_area(class: &str, summary: &str, content: &Html) -> Html {
     html! { div class=(class) data-chart tabindex="0" role="group" aria-label=(summary) { (content) } }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{DryRunResult, RevisionOptions};
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::{ObjectRef, Revision, TaskStatus};
 
 use super::{
@@ -19,7 +19,7 @@ pub fn confirm_delete(
     plan: &DryRunResult,
     prune_volumes: bool,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let deleted = select_objects(plan, "delete");
     let kept = select_objects(plan, "keep");
     let path = format!("/tasks/{}/delete", task.id);
@@ -67,7 +67,7 @@ fn has_claims(objects: &[&ObjectRef]) -> bool {
 }
 
 /// Lists the objects. A long list is folded under the counts per kind.
-fn render_objects(objects: &[&ObjectRef]) -> Markup {
+fn render_objects(objects: &[&ObjectRef]) -> Html {
     let all = html! {
         ul { @for object in objects { li { (object) " " span.soft { (object.namespace) } } } }
     };
@@ -86,7 +86,7 @@ fn render_objects(objects: &[&ObjectRef]) -> Markup {
 }
 
 /// Renders the confirmation page for a revert.
-pub fn confirm_revert(task: &TaskStatus, to: Revision, signed_in: Option<&str>) -> Markup {
+pub fn confirm_revert(task: &TaskStatus, to: Revision, signed_in: Option<&str>) -> Html {
     let content = html! {
         h1 { "Revert " (task.name) " to revision " (to) "?" }
         p { "This applies revision " (to) " again, as a new revision. Objects that it does not contain are deleted." }
@@ -99,7 +99,7 @@ pub fn confirm_revert(task: &TaskStatus, to: Revision, signed_in: Option<&str>) 
     Frame::new("Revert", NavigationItem::Tasks, signed_in).around(&content)
 }
 
-fn render_form(action: &str, task: &TaskStatus, submit: &Markup) -> Markup {
+fn render_form(action: &str, task: &TaskStatus, submit: &Html) -> Html {
     html! {
         form.row method="post" action=(action) {
             (submit)

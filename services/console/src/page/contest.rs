@@ -1,7 +1,7 @@
 //! The page of one contest.
 
 use contests::gate::ContestState;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     contest_content::ContestPage,
@@ -28,7 +28,7 @@ pub(super) enum Section {
 }
 
 /// Renders the links to a contest's pages. Contests that accept no more ballots have no link to the voting page.
-pub(super) fn section_links(contest: &str, state: ContestState, shown: Section) -> Markup {
+pub(super) fn section_links(contest: &str, state: ContestState, shown: Section) -> Html {
     let is_over = matches!(state, ContestState::Closed | ContestState::Withdrawn);
     let all = [
         (Section::Standings, "", "Standings"),
@@ -49,7 +49,7 @@ pub(super) fn section_links(contest: &str, state: ContestState, shown: Section) 
 }
 
 /// Renders the page of a contest. `version` is that of its live part.
-pub fn contest(page: &ContestPage, version: &str, signed_in: Option<&str>) -> Markup {
+pub fn contest(page: &ContestPage, version: &str, signed_in: Option<&str>) -> Html {
     let standings = &page.standings;
     let period = page
         .period
@@ -106,7 +106,7 @@ pub fn announce_contest(page: &ContestPage) -> String {
 }
 
 /// Renders the live part of the page. The title is in it, because it may be corrected during the contest.
-pub fn contest_live(page: &ContestPage) -> Markup {
+pub fn contest_live(page: &ContestPage) -> Html {
     if page.layout.is_bare() {
         return embedded::render_live(page);
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use client::Contest;
 use contests::Standings;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     TablePage, format_number,
@@ -39,7 +39,7 @@ pub struct ContestList {
 }
 
 /// Renders the list of contests.
-pub fn contests(list: &ContestList, signed_in: Option<&str>) -> Markup {
+pub fn contests(list: &ContestList, signed_in: Option<&str>) -> Html {
     let content = html! {
         h1 { "Contests" }
         (render_new_button())
@@ -53,7 +53,7 @@ pub fn contests(list: &ContestList, signed_in: Option<&str>) -> Markup {
 }
 
 /// Renders the live part of the page.
-pub fn contests_live(list: &ContestList) -> Markup {
+pub fn contests_live(list: &ContestList) -> Html {
     html! {
         @for (file, problem) in &list.file_problems {
             div.note { p { strong { (file) } " is not applied: " (problem) } }
@@ -70,7 +70,7 @@ pub fn contests_live(list: &ContestList) -> Markup {
     }
 }
 
-fn render_table(list: &ContestList) -> Markup {
+fn render_table(list: &ContestList) -> Html {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Contests" #contests {
             table.cards role="table" {
@@ -90,7 +90,7 @@ fn render_table(list: &ContestList) -> Markup {
     }
 }
 
-fn render_row(listed: &ListedContest) -> Markup {
+fn render_row(listed: &ListedContest) -> Html {
     let ListedContest { contest, standings } = listed;
     html! {
         tr data-key=(contest.name) role="row" {

@@ -1,6 +1,6 @@
 //! The page of usage and cost.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use pieces::format::{format_cost, format_decimal, format_number};
 use task_model::api::{UsageColumn, UsageReport, UsageRow};
@@ -19,7 +19,7 @@ const VIEWS: [(&str, &str); 5] = [
 ];
 
 /// Renders a report. `tenant` is the only one that was asked for, or empty.
-pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&str>) -> Markup {
+pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&str>) -> Html {
     let by = report
         .by
         .iter()
@@ -58,7 +58,7 @@ pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&str>)
     Frame::new("Costs", NavigationItem::Costs, signed_in).around(&content)
 }
 
-fn render_totals(report: &UsageReport) -> Markup {
+fn render_totals(report: &UsageReport) -> Html {
     let UsageReport {
         total,
         currency,
@@ -76,7 +76,7 @@ fn render_totals(report: &UsageReport) -> Markup {
     }
 }
 
-fn render_table(report: &UsageReport) -> Markup {
+fn render_table(report: &UsageReport) -> Html {
     let mut rows: Vec<&UsageRow> = report.rows.iter().collect();
     if !report.by.contains(&UsageColumn::Day) {
         let weigh = |row: &UsageRow| row.cost.unwrap_or(row.hours.cpu);

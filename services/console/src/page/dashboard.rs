@@ -8,7 +8,7 @@ mod tests;
 
 use contests::chart::ChartKind;
 pub(super) use history::{format_rate, render_course};
-use maud::{Markup, html};
+use maud::{Html, html};
 pub(super) use tallies::{render_ranking, render_tally};
 
 use super::{
@@ -24,7 +24,7 @@ const PERIODS: [Option<Period>; 4] = [
     None,
 ];
 
-pub(super) fn render_dashboard(page: &ContestPage) -> Markup {
+pub(super) fn render_dashboard(page: &ContestPage) -> Html {
     let path = format!("/standings/{}", page.standings.contest);
     let periods = render_periods(
         &format!("{path}?{}", page.layout.query()),
@@ -60,7 +60,7 @@ pub(super) fn render_dashboard(page: &ContestPage) -> Markup {
     }
 }
 
-fn render_table_link(page: &ContestPage, tally: TitledTally<'_>) -> Markup {
+fn render_table_link(page: &ContestPage, tally: TitledTally<'_>) -> Html {
     let standings = &page.standings;
     let text = format!("Table · {}", format_count(tally.ranking.total, "row"));
 
@@ -72,7 +72,7 @@ fn render_table_link(page: &ContestPage, tally: TitledTally<'_>) -> Markup {
 }
 
 /// Renders a chart in its frame. `key` is unique on the page, and `corner` has links.
-fn render_panel(key: &str, title: &str, corner: &Markup, content: &Markup) -> Markup {
+fn render_panel(key: &str, title: &str, corner: &Html, content: &Html) -> Html {
     html! {
         figure.chart.panel #(key) {
             figcaption { h2 { (title) } " " (corner) }

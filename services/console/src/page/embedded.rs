@@ -2,7 +2,7 @@
 
 use contests::{ContestKind, chart::ChartKind, gate::ContestState};
 use document::amounts::choose_form;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::{
     contest_content::ContestPage,
@@ -13,7 +13,7 @@ use super::{
 };
 
 /// Renders a page around the live part.
-pub(super) fn render_bare_page(contest: &str, frame: &Frame<'_>, live: &Markup) -> Markup {
+pub(super) fn render_bare_page(contest: &str, frame: &Frame<'_>, live: &Html) -> Html {
     let path = format!("/standings/{contest}");
     html! {
         (DOCTYPE)
@@ -42,7 +42,7 @@ fn describe_hiding(page: &ContestPage) -> &'static str {
 }
 
 /// Renders the live part: the title, the totals, the first rows of the board, its history and the first medal table.
-pub(super) fn render_live(page: &ContestPage) -> Markup {
+pub(super) fn render_live(page: &ContestPage) -> Html {
     let standings = &page.standings;
     let ballots = match standings.kind {
         ContestKind::Votes => choose_form(standings.totals.counted, "vote", "votes"),

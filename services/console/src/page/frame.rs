@@ -1,6 +1,6 @@
 //! The frame of every page: head, navigation, footer. Also the error page.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use task_model::Problem;
 
 use super::message::render_message;
@@ -45,7 +45,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Renders the page with this content.
-    pub(super) fn around(&self, content: &Markup) -> Markup {
+    pub(super) fn around(&self, content: &Html) -> Html {
         html! {
             (DOCTYPE)
             html lang="en" {
@@ -63,7 +63,7 @@ impl<'a> Frame<'a> {
         }
     }
 
-    pub(super) fn render_head(&self) -> Markup {
+    pub(super) fn render_head(&self) -> Html {
         html! {
             head {
                 meta charset="utf-8";
@@ -80,7 +80,7 @@ impl<'a> Frame<'a> {
         }
     }
 
-    fn render_header(&self) -> Markup {
+    fn render_header(&self) -> Html {
         let current = |place| (self.place == place).then_some("page");
         html! {
             header.site {
@@ -117,7 +117,7 @@ pub fn failure(
     errors: &[Problem],
     retry: bool,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let title = match status {
         403 => "Access denied",
         404 => "Not found",

@@ -1,6 +1,6 @@
 //! Health in words, symbols and colors. The style sheet adds the symbol, so that color is never the only sign.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::Health;
 
 /// Returns the word for a health, for use in a sentence.
@@ -21,7 +21,7 @@ pub(super) fn health_tone(health: Health) -> &'static str {
     }
 }
 
-pub(super) fn health_badge(health: Health) -> Markup {
+pub(super) fn health_badge(health: Health) -> Html {
     let label = match health {
         Health::Healthy => "Healthy",
         Health::Progressing => "Progressing",

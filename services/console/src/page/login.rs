@@ -1,6 +1,6 @@
 //! The login page, and the choice of a tenant after a login.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use task_model::api::Session;
 
@@ -30,7 +30,7 @@ fn format_provider_path(next: &str) -> String {
 }
 
 /// Renders the login page.
-pub fn render_login(page: &LoginPage) -> Markup {
+pub fn render_login(page: &LoginPage) -> Html {
     let LoginPage {
         next,
         provider,
@@ -64,7 +64,7 @@ pub fn render_login(page: &LoginPage) -> Markup {
 }
 
 /// Renders the page for a person who has signed in, and may act for several tenants.
-pub fn render_tenant_choice(session: &Session, next: &str) -> Markup {
+pub fn render_tenant_choice(session: &Session, next: &str) -> Html {
     let content = html! {
         h1 { "Choose a tenant" }
         p { "You are signed in as " (session.person) ". To change the tenant later, sign in again." }

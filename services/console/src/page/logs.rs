@@ -1,6 +1,6 @@
 //! Logs of a task's pods.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use task_model::TaskStatus;
 
@@ -23,7 +23,7 @@ pub struct LogPart {
 }
 
 /// Renders the page with the logs of a task.
-pub fn logs(task: &TaskStatus, part: &LogPart, signed_in: Option<&str>) -> Markup {
+pub fn logs(task: &TaskStatus, part: &LogPart, signed_in: Option<&str>) -> Html {
     let object = utf8_percent_encode(&part.object, NON_ALPHANUMERIC);
     let path = |what| format!("/tasks/{}/logs/{what}?object={object}&after=", task.id);
     let content = html! {
@@ -42,7 +42,7 @@ pub fn logs(task: &TaskStatus, part: &LogPart, signed_in: Option<&str>) -> Marku
     .around(&content)
 }
 
-fn render_choice(task: &TaskStatus, chosen: &str) -> Markup {
+fn render_choice(task: &TaskStatus, chosen: &str) -> Html {
     let objects = task
         .objects
         .iter()
@@ -68,7 +68,7 @@ fn render_choice(task: &TaskStatus, chosen: &str) -> Markup {
 }
 
 /// Renders the live part of the page.
-pub fn logs_live(lines: &Result<Vec<String>, String>) -> Markup {
+pub fn logs_live(lines: &Result<Vec<String>, String>) -> Html {
     html! {
         @match lines {
             Ok(lines) => {

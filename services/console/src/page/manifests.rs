@@ -1,6 +1,6 @@
 //! Source and rendered manifests of a revision, side by side. Long ones are split into pages.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::{Rendered, Revision, SourceFile, TaskStatus, record::RenderedObject};
 
 use super::{
@@ -44,7 +44,7 @@ pub fn manifests(
     shown: &RevisionManifests,
     number: usize,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let RevisionManifests {
         revision,
         sources,
@@ -92,7 +92,7 @@ pub fn manifests(
     .around(&content)
 }
 
-fn revision_links(task: &TaskStatus, shown: Revision) -> Markup {
+fn revision_links(task: &TaskStatus, shown: Revision) -> Html {
     html! {
         @if task.revisions.len() > 1 {
             nav.actions aria-label="Revisions" {
@@ -146,7 +146,7 @@ fn cut_text(text: &str) -> Vec<&str> {
 }
 
 /// Renders the parts of one page. There are none if the other column is longer.
-fn render_parts(pages: &[Vec<TextPart<'_>>], render: impl Fn(&TextPart<'_>) -> Markup) -> Markup {
+fn render_parts(pages: &[Vec<TextPart<'_>>], render: impl Fn(&TextPart<'_>) -> Html) -> Html {
     html! {
         @match pages.first() {
             Some(parts) => { @for part in parts { (render(part)) } }
@@ -155,7 +155,7 @@ fn render_parts(pages: &[Vec<TextPart<'_>>], render: impl Fn(&TextPart<'_>) -> M
     }
 }
 
-fn render_file(file: &SourceFile, part: &TextPart<'_>) -> Markup {
+fn render_file(file: &SourceFile, part: &TextPart<'_>) -> Html {
     let id = format!("s{}", part.index);
     html! {
         h3 #(id) { (file.name) (describe_continuation(part)) }
@@ -164,7 +164,7 @@ fn render_file(file: &SourceFile, part: &TextPart<'_>) -> Markup {
 }
 
 /// Renders one object; `is_folded` hides its text until a click.
-fn render_object(object: &RenderedObject, part: &TextPart<'_>, is_folded: bool) -> Markup {
+fn render_object(object: &RenderedObject, part: &TextPart<'_>, is_folded: bool) -> Html {
     let value = |pointer| {
         object
             .manifest
@@ -187,6 +187,6 @@ fn describe_continuation(part: &TextPart<'_>) -> &'static str {
     if part.is_continued { ", continued" } else { "" }
 }
 
-fn render_text(text: &str, label: &str) -> Markup {
+fn render_text(text: &str, label: &str) -> Html {
     html! { pre tabindex="0" role="region" aria-labelledby=(label) { (text) } }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use contests::standings::RankingKind;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     format_decimal,
@@ -99,7 +99,7 @@ impl<'a> MedalTable<'a> {
     }
 
     // The roles keep the table a table for screen readers on phones, where CSS shows each row as a card.
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             div.scroll tabindex="0" role="region" aria-label="Totals" #medals {
                 table.medals.cards role="table" {
@@ -116,7 +116,7 @@ impl<'a> MedalTable<'a> {
         }
     }
 
-    fn render_row(&self, row: &MedalRow<'_>) -> Markup {
+    fn render_row(&self, row: &MedalRow<'_>) -> Html {
         html! {
             tr data-key=(row.name) role="row" {
                 th.message scope="row" role="rowheader" { (name_value(row.name)) }

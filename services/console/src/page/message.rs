@@ -1,6 +1,6 @@
 //! Messages of the API, which mark names and commands with backticks.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 #[cfg(test)]
 mod tests;
@@ -9,7 +9,7 @@ mod tests;
 const MAX_UNBROKEN: usize = 32;
 
 /// Renders a message, with the parts between backticks as code.
-pub(super) fn render_message(text: &str) -> Markup {
+pub(super) fn render_message(text: &str) -> Html {
     let parts: Vec<&str> = text.split('`').collect();
     html! {
         @for (index, part) in parts.iter().enumerate() {
@@ -22,7 +22,7 @@ pub(super) fn render_message(text: &str) -> Markup {
 }
 
 /// Renders code. Browsers would break a short command after the hyphens of an option.
-pub(super) fn render_code(text: &str) -> Markup {
+pub(super) fn render_code(text: &str) -> Html {
     let is_unbroken = text.contains("--") && text.chars().count() <= MAX_UNBROKEN;
     html! { code class=[is_unbroken.then_some("unbroken")] { (text) } }
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use task_model::{Health, TaskStatus};
 
@@ -61,7 +61,7 @@ pub(super) fn render_objects(
     trees: Vec<TreeNode>,
     chosen: &ObjectChoice,
     now: Timestamp,
-) -> Markup {
+) -> Html {
     let Some(first) = task.objects.first() else {
         return html! { p.soft { "The task has no objects in the cluster." } };
     };
@@ -106,7 +106,7 @@ fn render_chosen(
     mut trees: Vec<TreeNode>,
     chosen: &str,
     view: &TreeView,
-) -> Markup {
+) -> Html {
     retain_branches(&mut trees, &|node| {
         chosen == ALL_OBJECTS || node.key.kind == chosen
     });
@@ -119,7 +119,7 @@ fn render_chosen(
 }
 
 /// Renders the least healthy objects with their parents.
-fn render_unhealthy(task: &TaskStatus, mut trees: Vec<TreeNode>, view: &TreeView) -> Markup {
+fn render_unhealthy(task: &TaskStatus, mut trees: Vec<TreeNode>, view: &TreeView) -> Html {
     let mut unhealthy: Vec<_> = task
         .objects
         .iter()
@@ -147,7 +147,7 @@ fn render_unhealthy(task: &TaskStatus, mut trees: Vec<TreeNode>, view: &TreeView
 }
 
 /// Renders a table of counts by kind and health. Each kind links to its objects.
-fn render_summary(task: &TaskStatus, chosen: &ObjectChoice) -> Markup {
+fn render_summary(task: &TaskStatus, chosen: &ObjectChoice) -> Html {
     let mut kinds = BTreeMap::<&str, BTreeMap<Health, usize>>::new();
     for status in &task.objects {
         *kinds

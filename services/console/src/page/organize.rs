@@ -19,7 +19,7 @@ pub use file_form::{ContestFileForm, render_file_form, render_warnings};
 pub use gate::{MAX_MINUTES, ManagedContest, manage_live};
 pub use jury::confirm_strike;
 pub use manage::render_manage_page;
-use maud::{Markup, html};
+use maud::{Html, html};
 pub use new_form::{NewContestForm, render_new_form};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 pub use strike::confirm_ballots;
@@ -46,11 +46,11 @@ pub fn manage_path(contest: &str) -> String {
 }
 
 /// Renders the link to the form for a new contest.
-pub(super) fn render_new_button() -> Markup {
+pub(super) fn render_new_button() -> Html {
     html! { p.actions { a.button.primary href=(NEW_PATH) { "New contest" } } }
 }
 
-fn render_page(title: &str, signed_in: Option<&str>, content: &Markup) -> Markup {
+fn render_page(title: &str, signed_in: Option<&str>, content: &Html) -> Html {
     Frame {
         more_styles: Some(&CONTEST_STYLES),
         ..Frame::new(title, NavigationItem::Contests, signed_in)
@@ -59,7 +59,7 @@ fn render_page(title: &str, signed_in: Option<&str>, content: &Markup) -> Markup
 }
 
 /// Renders a warning if only this computer reaches the address.
-fn render_local_warning(url: &str) -> Markup {
+fn render_local_warning(url: &str) -> Html {
     html! {
         @if audience::is_local_url(url) {
             p.reason.busy {

@@ -8,7 +8,7 @@ mod versions;
 use client::{Contest, RuleCondition, RuleStatus, ServiceWorkload, TaskPage};
 use contests::{Definition, Standings};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use scaling::RecordedDecision;
 use system_report::api::Flow;
 use version_board::VersionBoard;
@@ -108,7 +108,7 @@ pub struct Overview {
 }
 
 /// Renders the overview.
-pub fn overview(overview: &Overview, signed_in: Option<&str>) -> Markup {
+pub fn overview(overview: &Overview, signed_in: Option<&str>) -> Html {
     let content = html! {
         h1 { "Overview" }
         div #live data-changes="/changes/overview" { (overview_live(overview)) }
@@ -129,7 +129,7 @@ pub fn announce_overview(overview: &Overview) -> String {
 }
 
 /// Renders the live part of the page.
-pub fn overview_live(overview: &Overview) -> Markup {
+pub fn overview_live(overview: &Overview) -> Html {
     let now = overview.now;
     html! {
         (attention::render_issues(&attention::list_issues(overview), &attention::list_unchecked(overview)))
@@ -155,8 +155,8 @@ fn render_section<T>(
     path: &str,
     title: &str,
     part: &Part<T>,
-    render: impl FnOnce(&T) -> Markup,
-) -> Markup {
+    render: impl FnOnce(&T) -> Html,
+) -> Html {
     let content = match part {
         Ok(content) => render(content),
         Err(PartError::NotInstalled) => return html! {},
@@ -175,7 +175,7 @@ fn render_section<T>(
     }
 }
 
-fn render_contests(contests: &[OpenContest], flow: Option<&Flow>) -> Markup {
+fn render_contests(contests: &[OpenContest], flow: Option<&Flow>) -> Html {
     html! {
         @if contests.is_empty() { p.soft { "No contest is open." } }
         @else {
@@ -197,7 +197,7 @@ fn render_contest(
         definition,
         standings,
     }: &OpenContest,
-) -> Markup {
+) -> Html {
     let standings = standings.as_ref().ok();
     let counted = standings.map(|standings| standings.totals.counted);
     let board = definition
@@ -241,7 +241,7 @@ fn is_stuck(rule: &RuleStatus) -> bool {
     )
 }
 
-fn render_scaling(scaling: &ScalingSteps, is_simulated: bool, now: Timestamp) -> Markup {
+fn render_scaling(scaling: &ScalingSteps, is_simulated: bool, now: Timestamp) -> Html {
     html! {
         @match &scaling.steps {
             _ if scaling.rules.is_empty() => p.soft { "No scaling rules yet." },

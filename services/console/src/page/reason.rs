@@ -3,7 +3,7 @@
 use client::ObjectPods;
 use computation::{RUN_FAILED, RUN_STOPPED};
 use document::amounts::format_phrase;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::{Health, ObjectStatus, PodFailure, State, TaskStatus, status::RevisionStatus};
 
 use super::message::render_message;
@@ -35,7 +35,7 @@ struct PodCause {
 }
 
 /// Renders the explanation, the notices and the last lines of crashed containers.
-pub(super) fn render_reason(task: &TaskStatus, pods: &[ObjectPods]) -> Markup {
+pub(super) fn render_reason(task: &TaskStatus, pods: &[ObjectPods]) -> Html {
     let explanation = explain_task(task, pods);
     let notices = render_notices(
         task,
@@ -63,7 +63,7 @@ pub(super) fn render_reason(task: &TaskStatus, pods: &[ObjectPods]) -> Markup {
 }
 
 /// Renders deleted volume claims, Services without ready pods and edited objects. Skips the subject of `explanation`.
-fn render_notices(task: &TaskStatus, explanation: &str) -> Markup {
+fn render_notices(task: &TaskStatus, explanation: &str) -> Html {
     let noticed = task
         .objects
         .iter()

@@ -5,7 +5,7 @@ mod service;
 
 use client::BoardSelection;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use version_board::{EnvironmentColumn, ServiceRow, VersionBoard};
 
@@ -108,7 +108,7 @@ fn build_url(path: &str, selection: &BoardSelection, number: usize) -> String {
 }
 
 /// Renders the board.
-pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: Option<&str>) -> Markup {
+pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: Option<&str>) -> Html {
     let changes = page.live_url("/changes/releases");
     let events = page.live_url("/changes/releases/events");
     let content = html! {
@@ -124,7 +124,7 @@ pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: Option<&str>) -
     .around(&content)
 }
 
-fn render_filter(page: &BoardPage) -> Markup {
+fn render_filter(page: &BoardPage) -> Html {
     let BoardSelection {
         environments,
         search,
@@ -173,7 +173,7 @@ fn count_problems(board: &VersionBoard) -> usize {
 }
 
 /// Renders the live part of the board.
-pub fn releases_live(page: &BoardPage) -> Markup {
+pub fn releases_live(page: &BoardPage) -> Html {
     let all = page.board.services.len();
     let problems = count_problems(&page.board);
     html! {
@@ -197,7 +197,7 @@ pub fn releases_live(page: &BoardPage) -> Markup {
     }
 }
 
-fn render_empty(page: &BoardPage) -> Markup {
+fn render_empty(page: &BoardPage) -> Html {
     html! {
         div.note {
             @if page.selection == BoardSelection::default() {
@@ -211,7 +211,7 @@ fn render_empty(page: &BoardPage) -> Markup {
 }
 
 // The roles keep the table a table for screen readers on phones, where CSS shows each row as a card.
-fn render_table(page: &BoardPage) -> Markup {
+fn render_table(page: &BoardPage) -> Html {
     let environments = &page.board.environments;
     html! {
         div.scroll tabindex="0" role="region" aria-label="Versions" #versions {
@@ -236,7 +236,7 @@ fn render_table(page: &BoardPage) -> Markup {
     }
 }
 
-fn render_column(page: &BoardPage, environment: &EnvironmentColumn) -> Markup {
+fn render_column(page: &BoardPage, environment: &EnvironmentColumn) -> Html {
     let name = environment.name.as_str();
     html! {
         th scope="col" role="columnheader" {

@@ -1,7 +1,7 @@
 //! Result of a task.
 
 use document::amounts::format_bytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::TaskStatus;
 
 use super::message::render_message;
@@ -29,7 +29,7 @@ pub enum PreviewContent {
 }
 
 /// Renders the section with the result, or with the reason why it cannot be read.
-pub(super) fn render_result(task: &TaskStatus, result: &Result<ResultPreview, String>) -> Markup {
+pub(super) fn render_result(task: &TaskStatus, result: &Result<ResultPreview, String>) -> Html {
     html! {
         h2 #result { "Result" }
         @match result {
@@ -39,7 +39,7 @@ pub(super) fn render_result(task: &TaskStatus, result: &Result<ResultPreview, St
     }
 }
 
-fn render_preview(task: &TaskStatus, preview: &ResultPreview) -> Markup {
+fn render_preview(task: &TaskStatus, preview: &ResultPreview) -> Html {
     // The server ignores `revision` and sends the newest result. The parameter changes the address with each revision,
     // so that an open page loads the new picture.
     let path = format!(

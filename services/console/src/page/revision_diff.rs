@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use similar::{ChangeTag, TextDiff};
 use task_model::{Rendered, Revision, TaskStatus, record::RenderedObject};
 
@@ -56,7 +56,7 @@ enum DiffLine {
 }
 
 /// Renders the page with the differences.
-pub fn revision_diff(task: &TaskStatus, pair: &RevisionPair, signed_in: Option<&str>) -> Markup {
+pub fn revision_diff(task: &TaskStatus, pair: &RevisionPair, signed_in: Option<&str>) -> Html {
     let title = format!(
         "Changes to {} between revisions {} and {}",
         task.name, pair.from, pair.to
@@ -76,7 +76,7 @@ pub fn revision_diff(task: &TaskStatus, pair: &RevisionPair, signed_in: Option<&
     Frame::new(&title, NavigationItem::Tasks, signed_in).around(&content)
 }
 
-fn render_objects(objects: &[DifferingObject]) -> Markup {
+fn render_objects(objects: &[DifferingObject]) -> Html {
     html! {
         p {
             strong {
@@ -95,7 +95,7 @@ fn render_objects(objects: &[DifferingObject]) -> Markup {
     }
 }
 
-fn render_line(line: &DiffLine) -> Markup {
+fn render_line(line: &DiffLine) -> Html {
     html! {
         @match line {
             DiffLine::Gap => span.soft { "⋯\n" },

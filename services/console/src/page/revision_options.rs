@@ -1,11 +1,11 @@
 //! Form fields for the options of a revision.
 
 use client::RevisionOptions;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::OnFailure;
 
 /// Renders the checkboxes. `prunes` is false for a new task, which has nothing to prune.
-pub fn render_options(ticked: &RevisionOptions, prunes: bool) -> Markup {
+pub fn render_options(ticked: &RevisionOptions, prunes: bool) -> Html {
     html! {
         fieldset {
             legend { "Options" }
@@ -23,7 +23,7 @@ pub fn render_options(ticked: &RevisionOptions, prunes: bool) -> Markup {
     }
 }
 
-fn render_checkbox(name: &str, value: &str, ticked: bool, text: &str) -> Markup {
+fn render_checkbox(name: &str, value: &str, ticked: bool, text: &str) -> Html {
     html! {
         div.tick {
             input id=(name) type="checkbox" name=(name) value=(value) checked[ticked];

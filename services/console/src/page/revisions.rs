@@ -1,7 +1,7 @@
 //! History of a task: a table of its revisions.
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::{
     Revision, State, TaskStatus,
     api::HistoryEntry,
@@ -29,7 +29,7 @@ pub(super) fn render_newest_revisions(
     task: &TaskStatus,
     history: &[HistoryEntry],
     now: Timestamp,
-) -> Markup {
+) -> Html {
     let newest = &task.revisions[..task.revisions.len().min(MAX_REVISIONS)];
 
     html! {
@@ -40,7 +40,7 @@ pub(super) fn render_newest_revisions(
 }
 
 /// Renders a link to the whole history if a page of the task has only the newest revisions.
-pub(super) fn render_history_link(task: &TaskStatus) -> Markup {
+pub(super) fn render_history_link(task: &TaskStatus) -> Html {
     html! {
         @if task.revisions.len() > MAX_REVISIONS || task.may_be_shortened() {
             a.button href={ "/tasks/" (task.id) "/history" } { "All revisions" }
@@ -55,7 +55,7 @@ pub fn task_history(
     number: usize,
     now: Timestamp,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let page = TablePage::new(number, HISTORY_PAGE_SIZE, task.revisions.len());
     let title = format!("History of {}", task.name);
     let content = html! {
@@ -69,7 +69,7 @@ pub fn task_history(
 }
 
 /// Renders the form that compares any two revisions, by default the newest ones.
-fn render_comparison_form(task: &TaskStatus) -> Markup {
+fn render_comparison_form(task: &TaskStatus) -> Html {
     let mut comparable = task
         .revisions
         .iter()
@@ -97,7 +97,7 @@ fn render_table(
     revisions: &[RevisionStatus],
     history: &[HistoryEntry],
     now: Timestamp,
-) -> Markup {
+) -> Html {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Revisions" #revisions {
             table.cards role="table" {
@@ -123,7 +123,7 @@ fn render_row(
     revision: &RevisionStatus,
     entry: Option<&HistoryEntry>,
     now: Timestamp,
-) -> Markup {
+) -> Html {
     let sender = entry
         .map(HistoryEntry::format_sender)
         .or_else(|| revision.actor.clone());
@@ -157,7 +157,7 @@ fn render_change(
     task: &TaskStatus,
     revision: &RevisionStatus,
     entry: Option<&HistoryEntry>,
-) -> Markup {
+) -> Html {
     let command = match revision.command {
         CommandKind::Apply => format!("apply {}", format_count(revision.files, "file")),
         CommandKind::Revert => revision
@@ -183,7 +183,7 @@ fn render_change(
 }
 
 /// Renders the duration of a revision, which opens the list of its state changes.
-fn render_transitions(revision: &RevisionStatus, start: Timestamp) -> Markup {
+fn render_transitions(revision: &RevisionStatus, start: Timestamp) -> Html {
     let end = revision
         .transitions
         .iter()
@@ -206,7 +206,7 @@ fn render_transitions(revision: &RevisionStatus, start: Timestamp) -> Markup {
     }
 }
 
-fn render_links(task: &TaskStatus, revision: &RevisionStatus) -> Markup {
+fn render_links(task: &TaskStatus, revision: &RevisionStatus) -> Html {
     let number = revision.revision;
     let can_revert = revision.state == State::Done
         && number != task.desired_revision

@@ -1,7 +1,7 @@
 //! Progress of a rollout: the steps of a canary or blue-green trial, and the replicas of workloads that are not ready.
 
 use manifests::rollouts::RolloutStrategy;
-use maud::{Markup, html};
+use maud::{Html, html};
 use schema::kinds::Kind;
 use task_model::{Health, ObjectStatus, State, TaskStatus, trial::TrialStep};
 
@@ -53,7 +53,7 @@ impl ReplicaCounts {
 }
 
 /// Renders the section; nothing unless a rollout is in progress or has stopped halfway.
-pub(super) fn render_rollout(task: &TaskStatus, topology: &Topology) -> Markup {
+pub(super) fn render_rollout(task: &TaskStatus, topology: &Topology) -> Html {
     let workloads = list_unready_workloads(task);
     if task.trial_step.is_none() && workloads.is_empty() {
         return html! {};
@@ -99,7 +99,7 @@ fn list_unready_workloads(task: &TaskStatus) -> Vec<(&ObjectStatus, ReplicaCount
         .collect()
 }
 
-fn render_replicas(status: &ObjectStatus, counts: ReplicaCounts) -> Markup {
+fn render_replicas(status: &ObjectStatus, counts: ReplicaCounts) -> Html {
     let object = &status.object;
     let updated = counts.count_updated();
 
@@ -118,7 +118,7 @@ fn render_replicas(status: &ObjectStatus, counts: ReplicaCounts) -> Markup {
 }
 
 /// Renders the steps of a trial.
-fn render_trial(task: &TaskStatus, current: TrialStep, topology: &Topology) -> Markup {
+fn render_trial(task: &TaskStatus, current: TrialStep, topology: &Topology) -> Html {
     let is_applying = task.revisions.iter().any(|revision| {
         Some(revision.revision) == topology.revision
             && revision.state == State::ApplyingInCluster

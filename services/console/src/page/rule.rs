@@ -6,7 +6,7 @@ mod tests;
 
 use client::{MeasurementSeries, RuleStatus};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use scaling::{ManualReplicas, Mode, RecordedDecision};
 
 use super::{
@@ -53,7 +53,7 @@ pub struct RuleDetails {
 }
 
 /// Renders the page of a rule.
-pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: Option<&str>) -> Markup {
+pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: Option<&str>) -> Html {
     let RuleDetails { rule, period, .. } = details;
     let path = rule_path(&rule.name);
     let content = html! {
@@ -71,7 +71,7 @@ pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: Option<&str>) 
 }
 
 /// Renders the live part of the page.
-pub fn rule_live(details: &RuleDetails) -> Markup {
+pub fn rule_live(details: &RuleDetails) -> Html {
     html! {
         (render_facts(&details.rule))
         (chart::render_replicas(details))
@@ -81,7 +81,7 @@ pub fn rule_live(details: &RuleDetails) -> Markup {
     }
 }
 
-fn render_facts(rule: &RuleStatus) -> Markup {
+fn render_facts(rule: &RuleStatus) -> Html {
     let last = rule.last_decision.as_ref();
     html! {
         dl.facts {
@@ -119,7 +119,7 @@ fn render_facts(rule: &RuleStatus) -> Markup {
 }
 
 // The roles keep the table a table for screen readers on phones, where CSS shows each row as a card.
-fn render_decisions(details: &RuleDetails) -> Markup {
+fn render_decisions(details: &RuleDetails) -> Html {
     if details.decisions.is_empty() {
         return html! { p.soft { "No decisions in this period." } };
     }
@@ -142,7 +142,7 @@ fn render_decisions(details: &RuleDetails) -> Markup {
     }
 }
 
-fn render_decision(recorded: &RecordedDecision, now: Timestamp) -> Markup {
+fn render_decision(recorded: &RecordedDecision, now: Timestamp) -> Html {
     let decision = &recorded.decision;
     html! {
         tr role="row" {
@@ -154,7 +154,7 @@ fn render_decision(recorded: &RecordedDecision, now: Timestamp) -> Markup {
 }
 
 /// Renders the forms that pause and resume the rule. They are outside of the live part, which would reset them.
-fn render_forms(rule: &RuleStatus, path: &str, signed_in: Option<&str>) -> Markup {
+fn render_forms(rule: &RuleStatus, path: &str, signed_in: Option<&str>) -> Html {
     let is_held = rule.pause.is_some() || rule.manual.is_some();
     html! {
         h2 { "Pause" }

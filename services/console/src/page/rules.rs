@@ -2,7 +2,7 @@
 
 use client::{RuleCondition, RuleStatus, ScalingOverview};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
@@ -38,7 +38,7 @@ pub fn rules(
     now: Timestamp,
     is_simulated: bool,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let content = html! {
         h1 { "Scaling rules" }
         (super::render_simulation_note(is_simulated))
@@ -52,7 +52,7 @@ pub fn rules(
 }
 
 /// Renders the live part of the page.
-pub fn rules_live(all: &ScalingOverview, number: usize, now: Timestamp) -> Markup {
+pub fn rules_live(all: &ScalingOverview, number: usize, now: Timestamp) -> Html {
     let page = TablePage::new(number, PAGE_SIZE, all.rules.len());
     html! {
         @if all.rules.is_empty() {
@@ -78,7 +78,7 @@ pub fn rules_live(all: &ScalingOverview, number: usize, now: Timestamp) -> Marku
 }
 
 // The roles keep the table a table for screen readers on phones, where CSS shows each row as a card.
-fn render_table(rules: &[RuleStatus], now: Timestamp) -> Markup {
+fn render_table(rules: &[RuleStatus], now: Timestamp) -> Html {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Scaling rules" #rules {
             table.cards role="table" {
@@ -98,7 +98,7 @@ fn render_table(rules: &[RuleStatus], now: Timestamp) -> Markup {
     }
 }
 
-fn render_row(rule: &RuleStatus, now: Timestamp) -> Markup {
+fn render_row(rule: &RuleStatus, now: Timestamp) -> Html {
     let last = rule.last_decision.as_ref();
     let reason = last.map(|recorded| recorded.decision.reason.text.as_str());
     html! {
@@ -114,7 +114,7 @@ fn render_row(rule: &RuleStatus, now: Timestamp) -> Markup {
 }
 
 /// Renders what a rule does, in words and color.
-pub(super) fn condition_badge(rule: &RuleStatus) -> Markup {
+pub(super) fn condition_badge(rule: &RuleStatus) -> Html {
     let condition = rule.condition();
     let tone = match condition {
         RuleCondition::Active => "good",

@@ -7,7 +7,7 @@ mod table;
 mod tests;
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use pieces::{
     FailedPiece, Phase, ResultFile, RunStatus,
@@ -89,7 +89,7 @@ impl RunView {
     }
 }
 
-fn phase_badge(phase: Phase) -> Markup {
+fn phase_badge(phase: Phase) -> Html {
     let tone = match phase {
         Phase::Done => "good",
         Phase::Failed => "bad",
@@ -100,7 +100,7 @@ fn phase_badge(phase: Phase) -> Markup {
 }
 
 /// Renders the page of a run on this computer.
-pub fn local_run(view: &RunView, folder: &str, signed_in: Option<&str>) -> Markup {
+pub fn local_run(view: &RunView, folder: &str, signed_in: Option<&str>) -> Html {
     let name = &view.status.name;
     let content = html! {
         h1 { (name) }
@@ -116,7 +116,7 @@ pub fn local_run(view: &RunView, folder: &str, signed_in: Option<&str>) -> Marku
 }
 
 /// Renders the runs on this computer, for the overview.
-pub(super) fn render_local_runs(runs: &[ListedRun], now: Timestamp) -> Markup {
+pub(super) fn render_local_runs(runs: &[ListedRun], now: Timestamp) -> Html {
     html! {
         section.part #runs aria-labelledby="runs-title" {
             h2 #runs-title { "Runs on this computer" }
@@ -134,7 +134,7 @@ pub(super) fn render_local_runs(runs: &[ListedRun], now: Timestamp) -> Markup {
 }
 
 /// Renders the work of a run.
-pub fn run_live(view: &RunView) -> Markup {
+pub fn run_live(view: &RunView) -> Html {
     let status = &view.status;
     let has_result = status.phase.has_ended() && (status.done > 0 || status.joined);
     html! {
@@ -165,7 +165,7 @@ pub fn run_live(view: &RunView) -> Markup {
     }
 }
 
-fn render_facts(status: &RunStatus) -> Markup {
+fn render_facts(status: &RunStatus) -> Html {
     html! {
         dl.facts {
             div { dt { "Run" } dd { (phase_badge(status.phase)) } }
@@ -184,7 +184,7 @@ fn render_facts(status: &RunStatus) -> Markup {
     }
 }
 
-fn render_running(view: &RunView) -> Markup {
+fn render_running(view: &RunView) -> Html {
     html! {
         section #running {
             h2 { "Running" }
@@ -201,7 +201,7 @@ fn render_running(view: &RunView) -> Markup {
     }
 }
 
-fn render_failures(view: &RunView) -> Markup {
+fn render_failures(view: &RunView) -> Html {
     let status = &view.status;
     let log = |failed: &FailedPiece| match failed.label.as_str() {
         "--split" | "--requirements" => None,
@@ -229,7 +229,7 @@ fn render_failures(view: &RunView) -> Markup {
     }
 }
 
-fn render_result(view: &RunView) -> Markup {
+fn render_result(view: &RunView) -> Html {
     let status = &view.status;
     let is_single = view.list_pictures(MAX_PICTURE_BYTES).count() == 1;
     html! {
@@ -260,7 +260,7 @@ fn render_result(view: &RunView) -> Markup {
     }
 }
 
-fn render_files(view: &RunView) -> Markup {
+fn render_files(view: &RunView) -> Html {
     let status = &view.status;
     html! {
         ul.files {

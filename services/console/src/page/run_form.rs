@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use computation::{Computation, MAX_INPUT_BYTES};
 use document::amounts::format_bytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::{Problem, TaskId, TaskName, TaskStatus};
 
 use self::inputs::{
@@ -106,7 +106,7 @@ pub fn runs_computation(task: &TaskStatus) -> bool {
 }
 
 /// Renders the page with the form.
-pub fn render_run_form(form: &RunForm, signed_in: Option<&str>) -> Markup {
+pub fn render_run_form(form: &RunForm, signed_in: Option<&str>) -> Html {
     let last = form.last_run.as_ref();
     let title = last.map_or("Run a computation".to_owned(), |last| {
         format!("Run {} again", last.computation.name)
@@ -142,7 +142,7 @@ pub fn render_run_form(form: &RunForm, signed_in: Option<&str>) -> Markup {
 
 /// Renders the key of a new computation, or the choice of the task that runs again. If its last run could not be read,
 /// the files to keep are unknown, so the choice to keep them is hidden as well.
-fn render_hidden_inputs(form: &RunForm) -> Markup {
+fn render_hidden_inputs(form: &RunForm) -> Html {
     html! {
         @if let Some(last) = &form.last_run {
             input type="hidden" name="task" value=(last.task);
@@ -154,7 +154,7 @@ fn render_hidden_inputs(form: &RunForm) -> Markup {
     }
 }
 
-fn render_computations(computations: &[(TaskId, TaskName)]) -> Markup {
+fn render_computations(computations: &[(TaskId, TaskName)]) -> Html {
     html! {
         p {
             "To run one again with other values, choose it: "
@@ -166,7 +166,7 @@ fn render_computations(computations: &[(TaskId, TaskName)]) -> Markup {
     }
 }
 
-fn render_buttons(form: &RunForm) -> Markup {
+fn render_buttons(form: &RunForm) -> Html {
     html! {
         div.actions {
             // The enter key presses the first button.
@@ -179,7 +179,7 @@ fn render_buttons(form: &RunForm) -> Markup {
 }
 
 /// Renders the number of problems, and those that belong to no field.
-fn render_alert(form: &RunForm) -> Markup {
+fn render_alert(form: &RunForm) -> Html {
     let general = form.list_problems(None);
     html! {
         section role="alert" aria-labelledby="refused" {
@@ -190,7 +190,7 @@ fn render_alert(form: &RunForm) -> Markup {
     }
 }
 
-fn render_field_problems(form: &RunForm, field: &str) -> Markup {
+fn render_field_problems(form: &RunForm, field: &str) -> Html {
     let problems = form.list_problems(Some(field));
     html! {
         @if !problems.is_empty() {
@@ -199,7 +199,7 @@ fn render_field_problems(form: &RunForm, field: &str) -> Markup {
     }
 }
 
-fn render_text(form: &RunForm, input: &TextInput) -> Markup {
+fn render_text(form: &RunForm, input: &TextInput) -> Html {
     let TextInput {
         name,
         label,
@@ -224,7 +224,7 @@ fn render_text(form: &RunForm, input: &TextInput) -> Markup {
     }
 }
 
-fn render_workers(form: &RunForm) -> Markup {
+fn render_workers(form: &RunForm) -> Html {
     let invalid = form.mark_invalid("workers");
     let description = form.description_ids("workers");
     html! {
@@ -245,7 +245,7 @@ fn render_workers(form: &RunForm) -> Markup {
     }
 }
 
-fn render_settings(form: &RunForm) -> Markup {
+fn render_settings(form: &RunForm) -> Html {
     html! {
         div {
             label for="set" { "Environment variables" }
@@ -257,7 +257,7 @@ fn render_settings(form: &RunForm) -> Markup {
     }
 }
 
-fn render_more_options(form: &RunForm) -> Markup {
+fn render_more_options(form: &RunForm) -> Html {
     html! {
         details open[form.uses_more_options()] {
             summary { "More options" }
@@ -269,7 +269,7 @@ fn render_more_options(form: &RunForm) -> Markup {
     }
 }
 
-fn render_servers(form: &RunForm) -> Markup {
+fn render_servers(form: &RunForm) -> Html {
     html! {
         fieldset {
             legend { "Servers" }
@@ -286,7 +286,7 @@ fn render_servers(form: &RunForm) -> Markup {
     }
 }
 
-fn render_files(form: &RunForm) -> Markup {
+fn render_files(form: &RunForm) -> Html {
     html! {
         div {
             label for="inputs" { "Input files" }
@@ -304,7 +304,7 @@ fn render_files(form: &RunForm) -> Markup {
 }
 
 /// Renders the choice to keep the input files of the last run.
-fn render_kept_files(form: &RunForm) -> Markup {
+fn render_kept_files(form: &RunForm) -> Html {
     let inputs = form
         .last_run
         .iter()

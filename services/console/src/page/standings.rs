@@ -8,7 +8,7 @@ use contests::{
     standings::{Ranking, RankingRow, RowValue},
 };
 use document::amounts::format_phrase;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     chart::{Color, render_swatch},
@@ -19,7 +19,7 @@ use super::{
 pub(super) const NO_VALUE: &str = "–";
 
 /// Renders a contest's state as a badge, in words and color.
-pub(super) fn state_badge(state: ContestState, is_final: bool) -> Markup {
+pub(super) fn state_badge(state: ContestState, is_final: bool) -> Html {
     let (tone, word) = match (is_final, state) {
         (true, _) => ("good", "final"),
         (false, ContestState::Open) => ("good", "open"),
@@ -31,7 +31,7 @@ pub(super) fn state_badge(state: ContestState, is_final: bool) -> Markup {
 }
 
 /// Renders the notice that ballots are lost, if any are.
-pub(super) fn render_loss(contest: &str, lost: u64, is_accepted: bool) -> Markup {
+pub(super) fn render_loss(contest: &str, lost: u64, is_accepted: bool) -> Html {
     let ballots = format!(
         "{} lost",
         format_phrase(lost, "accepted ballot is", "accepted ballots are")
@@ -133,7 +133,7 @@ impl TitledTally<'_> {
     }
 
     /// Renders why the ranking may differ from a recount, if it may.
-    pub(super) fn render_warnings(&self) -> Markup {
+    pub(super) fn render_warnings(&self) -> Html {
         html! {
             @if let Some(warnings) = self.ranking.format_warnings() { p.reason.busy role="status" { (warnings) } }
         }
@@ -156,7 +156,7 @@ pub(super) fn render_table(
     tally: TitledTally<'_>,
     rows: &[RankingRow],
     caption: Option<&str>,
-) -> Markup {
+) -> Html {
     let TitledTally {
         definition,
         rules,
@@ -186,7 +186,7 @@ pub(super) fn render_table(
     }
 }
 
-fn render_row(tally: TitledTally<'_>, row: &RankingRow, is_found: bool) -> Markup {
+fn render_row(tally: TitledTally<'_>, row: &RankingRow, is_found: bool) -> Html {
     html! {
         tr data-key=(row_label(&row.key)) role="row" aria-current=[is_found.then_some("true")] {
             td.number role="cell" { (row.place.map(format_number).unwrap_or_default()) }

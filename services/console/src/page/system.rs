@@ -7,7 +7,7 @@ mod pipelines;
 mod runbook;
 mod summary;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 pub use runbook::{find_runbook_path, render_runbook};
 pub use summary::{render_rate_chart, render_summary};
 use system_report::{
@@ -35,7 +35,7 @@ const PERIODS: [Option<Period>; 3] = [
 ];
 
 /// Renders the page.
-pub fn render_page(flow: &Flow, period: Period, signed_in: Option<&str>) -> Markup {
+pub fn render_page(flow: &Flow, period: Period, signed_in: Option<&str>) -> Html {
     let content = html! {
         div.heading { h1 { "System" } (render_periods("/system?", &PERIODS, Some(period))) }
         div #live data-changes={ "/changes/system?since=" (period.as_str()) } { (render_live(flow, period)) }
@@ -50,7 +50,7 @@ pub fn render_page(flow: &Flow, period: Period, signed_in: Option<&str>) -> Mark
 }
 
 /// Renders the live part of the page.
-pub fn render_live(flow: &Flow, period: Period) -> Markup {
+pub fn render_live(flow: &Flow, period: Period) -> Html {
     html! {
         (render_findings(flow))
         (pipelines::render_tasks(flow))
@@ -84,7 +84,7 @@ pub fn announce_flow(flow: &Flow) -> String {
 }
 
 /// Renders the findings, or the reason why nothing is known.
-fn render_findings(flow: &Flow) -> Markup {
+fn render_findings(flow: &Flow) -> Html {
     html! {
         div #findings {
             @if let Some(problem) = &flow.problem {

@@ -1,6 +1,6 @@
 //! Long tables in pages.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 #[cfg(test)]
 mod tests;
@@ -51,7 +51,7 @@ impl TablePage {
     }
 
     /// Renders links to the pages before and after. `rows` names the rows, and `url` returns the address of a page.
-    pub fn render_links(self, rows: &str, url: impl Fn(usize) -> String) -> Markup {
+    pub fn render_links(self, rows: &str, url: impl Fn(usize) -> String) -> Html {
         let has_next = (self.number + 1) * self.size < self.total;
         html! {
             @if self.number > 0 || has_next {

@@ -1,7 +1,7 @@
 //! The page of one tally: its whole ranking in pages, and a search for one row.
 
 use contests::{Definition, Standings, definition::Tally};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     TablePage,
@@ -23,7 +23,7 @@ pub fn tally(
     rules: &Tally,
     key: &[String],
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let ranking = standings
         .tallies
         .get(&rules.name)
@@ -44,7 +44,7 @@ pub fn tally(
     .around(&content)
 }
 
-fn render_ranking(standings: &Standings, tally: TitledTally<'_>, key: &[String]) -> Markup {
+fn render_ranking(standings: &Standings, tally: TitledTally<'_>, key: &[String]) -> Html {
     let ranking = tally.ranking;
     let path = format!(
         "/standings/{}/tallies/{}",

@@ -2,7 +2,7 @@
 
 use client::ObjectPods;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::{
     Revision, State, TaskStatus,
     api::{FollowStatus, HistoryEntry},
@@ -58,7 +58,7 @@ pub fn task(
     chosen: &ObjectChoice,
     now: Timestamp,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let run = if details.run.is_some() {
         "run=true&"
     } else {
@@ -83,7 +83,7 @@ pub fn task(
 
 /// Renders the links to the other pages of a task. They depend on its objects and its state, so they are live. The
 /// script recognizes each link by its `data-key`. Without it, the focus could move to another link when one appears.
-fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Markup {
+fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Html {
     let path = |what| format!("/tasks/{}/{what}", task.id);
     html! {
         nav.actions aria-label="This task" data-key="actions" {
@@ -137,7 +137,7 @@ pub fn task_live(
     details: &TaskDetails,
     chosen: &ObjectChoice,
     now: Timestamp,
-) -> Markup {
+) -> Html {
     let trees = build_trees(task, &details.topology, &details.pods);
     // Marea has written the manifests of a run, so their notes are of no use to its owner.
     let noted = if details.run.is_some() {
@@ -171,7 +171,7 @@ pub fn task_live(
     }
 }
 
-fn render_kept(task: &TaskStatus) -> Markup {
+fn render_kept(task: &TaskStatus) -> Html {
     let has_claims = task
         .kept
         .iter()
@@ -188,7 +188,7 @@ fn render_kept(task: &TaskStatus) -> Markup {
     }
 }
 
-fn render_details(task: &TaskStatus, follows: Option<&FollowStatus>, now: Timestamp) -> Markup {
+fn render_details(task: &TaskStatus, follows: Option<&FollowStatus>, now: Timestamp) -> Html {
     html! {
         dl.facts {
             div { dt { "State" } dd { (render_task_state(task.state)) } }
@@ -220,7 +220,7 @@ fn render_details(task: &TaskStatus, follows: Option<&FollowStatus>, now: Timest
     }
 }
 
-fn render_follow_problems(follows: &FollowStatus, now: Timestamp) -> Markup {
+fn render_follow_problems(follows: &FollowStatus, now: Timestamp) -> Html {
     html! {
         @if follows.is_overdue(now) {
             p.reason.busy {
@@ -233,7 +233,7 @@ fn render_follow_problems(follows: &FollowStatus, now: Timestamp) -> Markup {
     }
 }
 
-fn render_revision_problems(revision: &RevisionStatus) -> Markup {
+fn render_revision_problems(revision: &RevisionStatus) -> Html {
     html! {
         @if !revision.problems.is_empty() {
             h2 #problems { "Problems of revision " (revision.revision) }
@@ -242,7 +242,7 @@ fn render_revision_problems(revision: &RevisionStatus) -> Markup {
     }
 }
 
-fn render_additions(revision: &RevisionStatus) -> Markup {
+fn render_additions(revision: &RevisionStatus) -> Html {
     html! {
         @if !revision.added.is_empty() {
             h2 #added { "Added by Marea" }

@@ -1,7 +1,7 @@
 //! The list of tasks.
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use task_model::{Health, State, TaskName, TaskStatus};
 
@@ -41,7 +41,7 @@ impl TaskList {
         let text = |key: &str, value: &str| {
             format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))
         };
-        let name = Some(text("name", &self.name)).filter(|_| !self.name.is_empty());
+        let name = (!self.name.is_empty()).then_some(text("name", &self.name));
         let cursor = cursor.map(|cursor| text("cursor", cursor));
         let query = state
             .into_iter()
@@ -58,7 +58,7 @@ impl TaskList {
 }
 
 /// Renders the list of tasks.
-pub fn task_list(list: &TaskList, now: Timestamp, signed_in: Option<&str>) -> Markup {
+pub fn task_list(list: &TaskList, now: Timestamp, signed_in: Option<&str>) -> Html {
     let changes = list.page_url("/changes", list.cursor.as_deref());
     let content = html! {
         h1 { "Tasks" }
@@ -72,7 +72,7 @@ pub fn task_list(list: &TaskList, now: Timestamp, signed_in: Option<&str>) -> Ma
     frame.around(&content)
 }
 
-fn render_filter(list: &TaskList) -> Markup {
+fn render_filter(list: &TaskList) -> Html {
     html! {
         form.row method="get" action=(PATH) role="search" aria-label="Tasks" {
             div {
@@ -99,7 +99,7 @@ fn render_filter(list: &TaskList) -> Markup {
 }
 
 /// Renders the live part of the page.
-pub fn task_list_live(list: &TaskList, now: Timestamp) -> Markup {
+pub fn task_list_live(list: &TaskList, now: Timestamp) -> Html {
     html! {
         @if list.tasks.is_empty() && list.next.is_some() {
             // The API ends a long search after a part of the tasks.
@@ -116,7 +116,7 @@ pub fn task_list_live(list: &TaskList, now: Timestamp) -> Markup {
     }
 }
 
-fn render_empty(list: &TaskList) -> Markup {
+fn render_empty(list: &TaskList) -> Html {
     html! {
         div.note {
             @match (list.state, list.name.as_str()) {
@@ -137,7 +137,7 @@ fn render_empty(list: &TaskList) -> Markup {
 }
 
 /// Renders a table of tasks. Problems have a column if there are any.
-pub(super) fn render_table(tasks: &[&TaskStatus], caption: &str, now: Timestamp) -> Markup {
+pub(super) fn render_table(tasks: &[&TaskStatus], caption: &str, now: Timestamp) -> Html {
     let problems: Vec<_> = tasks.iter().map(|task| summarize_problem(task)).collect();
     let has_problems = problems.iter().any(Option::is_some);
     html! {
@@ -168,7 +168,7 @@ pub(super) fn render_table(tasks: &[&TaskStatus], caption: &str, now: Timestamp)
     }
 }
 
-fn render_cells(task: &TaskStatus, now: Timestamp) -> Markup {
+fn render_cells(task: &TaskStatus, now: Timestamp) -> Html {
     let healthy = task
         .objects
         .iter()

@@ -1,7 +1,7 @@
 //! Timeline of a task's newest revision: the time that it has spent in each of the four services.
 
 use jiff::{SignedDuration, Timestamp};
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::{
     fact::CommandKind,
     status::{RevisionStatus, State, Transition, format_elapsed},
@@ -32,7 +32,7 @@ impl ServiceTime {
 }
 
 /// Renders the services with their times.
-pub fn render_timeline(revision: &RevisionStatus) -> Markup {
+pub fn render_timeline(revision: &RevisionStatus) -> Html {
     html! {
         h2 #timeline { "Timeline of revision " (revision.revision) }
         ol.stages aria-labelledby="timeline" {

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use manifests::rollouts::RolloutStrategy;
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use task_model::{Health, PodFailure, TaskId};
 
@@ -29,7 +29,7 @@ pub(super) struct TreeView {
 
 impl TreeView {
     /// Renders the trees. Healthy objects that neither run pods nor get requests follow in a compact list.
-    pub(super) fn render(&self, trees: &[TreeNode]) -> Markup {
+    pub(super) fn render(&self, trees: &[TreeNode]) -> Html {
         let (others, main): (Vec<_>, Vec<_>) = trees.iter().partition(|tree| is_supporting(tree));
 
         html! {
@@ -43,7 +43,7 @@ impl TreeView {
         }
     }
 
-    fn render_node(&self, node: &TreeNode) -> Markup {
+    fn render_node(&self, node: &TreeNode) -> Html {
         html! {
             li data-key={ (node.key.namespace) "/" (node.key.format()) } {
                 (self.render_card(node))
@@ -59,7 +59,7 @@ impl TreeView {
         }
     }
 
-    fn render_card(&self, node: &TreeNode) -> Markup {
+    fn render_card(&self, node: &TreeNode) -> Html {
         let key = &node.key;
         let targets: Vec<_> = node.other_targets.iter().map(ObjectKey::format).collect();
 
@@ -90,7 +90,7 @@ impl TreeView {
     }
 
     /// Renders the cause of a failure in plain words, and the cluster's message.
-    fn render_state(&self, node: &TreeNode) -> Markup {
+    fn render_state(&self, node: &TreeNode) -> Html {
         let is_unhealthy = node.health.is_some_and(|health| health != Health::Healthy);
         let failure = if is_unhealthy {
             PodFailure::classify(&node.reason, &node.message)
@@ -109,7 +109,7 @@ impl TreeView {
         }
     }
 
-    fn render_log_link(&self, key: &ObjectKey) -> Markup {
+    fn render_log_link(&self, key: &ObjectKey) -> Html {
         let object = key.format();
         let path = format!(
             "/tasks/{}/logs?object={}",

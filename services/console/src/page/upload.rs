@@ -1,7 +1,7 @@
 //! The form that submits manifests.
 
 use client::RevisionOptions;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::Problem;
 
 use super::{
@@ -32,7 +32,7 @@ pub struct UploadForm {
 }
 
 /// Renders the page with the form.
-pub fn upload(form: &UploadForm, signed_in: Option<&str>) -> Markup {
+pub fn upload(form: &UploadForm, signed_in: Option<&str>) -> Html {
     let (title, action) = match &form.replaces {
         Some((id, name)) => (
             format!("New revision of {name}"),
@@ -56,7 +56,7 @@ pub fn upload(form: &UploadForm, signed_in: Option<&str>) -> Markup {
     Frame::new(&title, NavigationItem::Upload, signed_in).around(&content)
 }
 
-fn render_fields(form: &UploadForm) -> Markup {
+fn render_fields(form: &UploadForm) -> Html {
     html! {
         @if form.replaces.is_none() {
             input type="hidden" name="key" value=(form.key);

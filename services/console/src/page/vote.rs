@@ -14,7 +14,7 @@ use contests::{
     ContestKind, Definition, ballot::MAX_VOTER_LENGTH, definition::VoterRules, gate::ContestState,
 };
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     contest::{Section, section_links},
@@ -79,7 +79,7 @@ fn page_title(definition: &Definition) -> String {
 }
 
 /// Renders the page with the form.
-pub fn vote(form: &VoteForm, signed_in: Option<&str>) -> Markup {
+pub fn vote(form: &VoteForm, signed_in: Option<&str>) -> Html {
     let title = page_title(&form.definition);
     let content = html! {
         h1 { (title) }
@@ -107,7 +107,7 @@ pub fn vote(form: &VoteForm, signed_in: Option<&str>) -> Markup {
 
 /// Shown after the form's redirect if the cookie is missing. Links can lead here too, so the text does not claim that a
 /// ballot was cast.
-fn render_cookie_note(contest: &str) -> Markup {
+fn render_cookie_note(contest: &str) -> Html {
     html! {
         div.note role="status" {
             p {
@@ -127,7 +127,7 @@ fn problem_text(fault: &Rejected) -> &str {
     }
 }
 
-fn render_refusals(form: &VoteForm) -> Markup {
+fn render_refusals(form: &VoteForm) -> Html {
     html! {
         @if let Some(trouble) = &form.trouble { p.bad role="alert" { (render_message(trouble)) } }
         @if !form.faults.is_empty() {
@@ -147,7 +147,7 @@ fn render_refusals(form: &VoteForm) -> Markup {
     }
 }
 
-fn render_fields(form: &VoteForm) -> Markup {
+fn render_fields(form: &VoteForm) -> Html {
     html! {
         form.stack method="post" action={ "/standings/" (form.definition.name) "/vote" } {
             input type="hidden" name="id" value=(form.id);
@@ -168,7 +168,7 @@ fn describe_period(voters: &VoterRules) -> String {
         .unwrap_or_default()
 }
 
-fn render_voter(form: &VoteForm) -> Markup {
+fn render_voter(form: &VoteForm) -> Html {
     let voters = &form.definition.voters;
     let mut hint = match voters.max_ballots {
         Some(most) => {

@@ -137,7 +137,7 @@ More examples:
   marea run sums --each data --batch 100 -- sha256sum {}
   marea run counts --from trimmed -- ./count {}
   marea run primes --range 0..99 --join 'python3 add.py' -- python3 count.py {}
-  marea run primes --range 0..99 --image python:3.14-slim -- python3 count.py {}
+  marea run primes --range 0..99 --image python:3.15-slim -- python3 count.py {}
   marea run tags --each s3://photos/2026 --secret API_KEY --requirements requirements.txt --call tag.py:tag
 
 With your own programs, in an image that the cluster can pull:

@@ -42,7 +42,7 @@ impl SignSender {
     }
 
     /// Sends signs until it is dropped.
-    pub async fn send_regularly(&mut self) -> std::convert::Infallible {
+    pub async fn send_regularly(&mut self) -> ! {
         loop {
             if let Err(error) = self.send(MIN_SECONDS).await {
                 eprintln!("the storage is not available, trying again: {error}");

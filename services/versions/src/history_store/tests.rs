@@ -31,7 +31,7 @@ impl Blobs for LossyBlobs {
         let is_lost = key.starts_with(task_records::VERSION_HISTORIES)
             && self
                 .lost_reads
-                .fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1))
+                .try_update(Relaxed, Relaxed, |left| left.checked_sub(1))
                 .is_ok();
         if is_lost {
             Ok(None)

@@ -10,6 +10,10 @@ use anyhow::{Result, bail};
 #[tokio::main]
 async fn main() -> Result<()> {
     // Fails only if a provider is already installed.
+    #[expect(
+        deprecated,
+        reason = "ring has no post-quantum algorithms, but keeps the program small"
+    )]
     let _ = rustls::crypto::ring::default_provider().install_default();
     let task = task::Task::connect().await?;
     match std::env::args().nth(1).as_deref() {

@@ -90,6 +90,10 @@ impl Settings {
 #[tokio::main]
 async fn main() -> ExitCode {
     // Fails only if a provider is already installed.
+    #[expect(
+        deprecated,
+        reason = "ring has no post-quantum algorithms, but keeps the program small"
+    )]
     let _ = rustls::crypto::ring::default_provider().install_default();
     let Cli { role, settings } = Cli::parse();
     let began = Instant::now();

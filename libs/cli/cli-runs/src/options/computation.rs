@@ -44,7 +44,7 @@ pub struct ComputationOptions {
     pub run: RunOptions,
     /// Run on the cluster, in this container image.
     ///
-    /// For example python:3.14-slim.
+    /// For example python:3.15-slim.
     #[arg(long, value_name = "IMAGE", help_heading = WORK)]
     pub image: Option<String>,
     /// File or folder that all pieces read; if it changes, all run again. May be repeated. With --work: a file that

@@ -145,7 +145,7 @@ pub async fn run(
         accepted.id,
         accepted.revision
     );
-    let stream = Some(&mut *ui).filter(|_| options.pieces.stream);
+    let stream = options.pieces.stream.then_some(&mut *ui);
     let task = FollowedTask {
         id: accepted.id,
         name: &accepted.name,

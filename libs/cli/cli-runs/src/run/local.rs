@@ -298,7 +298,7 @@ fn run_pieces(
     } else {
         &mut plain
     };
-    let status = run.run(folder, pieces, &report, Some(output).filter(|_| streams));
+    let status = run.run(folder, pieces, &report, streams.then_some(output));
     // Only a last line without its end is left.
     let _ = escaped.finish();
     status

@@ -19,7 +19,7 @@ struct OwnFields {
     #[schema(pattern = "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$", example = "primes")]
     name: String,
     /// Container image in which the commands run. Its entry point is not used.
-    #[schema(example = "python:3.14-slim")]
+    #[schema(example = "python:3.15-slim")]
     image: String,
 }
 

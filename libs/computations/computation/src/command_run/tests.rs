@@ -6,7 +6,7 @@ use crate::FileRole;
 
 /// Returns a valid computation in which these fields are replaced.
 fn create_run(fields: &Value) -> CommandRun {
-    let mut run = json!({"name": "primes", "image": "python:3.14-slim", "command": ["echo"], "range": "0..9"});
+    let mut run = json!({"name": "primes", "image": "python:3.15-slim", "command": ["echo"], "range": "0..9"});
     for (name, value) in fields.as_object().expect("an object") {
         run[name.as_str()] = value.clone();
     }

@@ -36,8 +36,8 @@ pub(super) struct SpawnRequest<'r> {
 impl<'r> SpawnRequest<'r> {
     /// Sends the request with its standard output, standard error and, if it has one, standard input.
     pub fn send(&self, mut socket: &UnixStream, files: &[BorrowedFd<'_>]) -> io::Result<()> {
-        let mut bytes =
-            postcard::to_extend(self, vec![0; LENGTH_BYTES]).map_err(io::Error::other)?;
+        let mut bytes = vec![0; LENGTH_BYTES];
+        postcard::to_extend(self, &mut bytes).map_err(io::Error::other)?;
         let length = (bytes.len() - LENGTH_BYTES) as u32;
         bytes[..LENGTH_BYTES].copy_from_slice(&length.to_ne_bytes());
         let mut space = [MaybeUninit::uninit(); CONTROL_BYTES];

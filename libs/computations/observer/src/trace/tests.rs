@@ -3,7 +3,7 @@ use super::*;
 fn encode(events: &[Event<'_>]) -> Vec<u8> {
     events
         .iter()
-        .flat_map(|event| postcard::to_stdvec(event).unwrap())
+        .flat_map(|event| postcard::to_vec(event).unwrap())
         .collect()
 }
 

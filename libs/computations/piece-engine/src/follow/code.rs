@@ -361,7 +361,7 @@ impl CodeSearch<'_> {
     fn add_shell_script(&mut self, path: &Path, text: &[u8], folder: &Path) {
         let home = std::path::absolute(
             path.parent()
-                .filter(|home| *home != "")
+                .filter(|home| !home.is_empty())
                 .unwrap_or(Path::new(".")),
         );
         let names = Names::of_script(text, &home.unwrap_or_default(), folder, &|name| {
@@ -428,7 +428,7 @@ impl CodeSearch<'_> {
         // `--call` loads a file of a package as a part of it.
         let packages = home
             .ancestors()
-            .take_while(|folder| *folder != "" && folder.join("__init__.py").is_file());
+            .take_while(|folder| !folder.is_empty() && folder.join("__init__.py").is_file());
         roots.extend(packages.last().and_then(Path::parent).map(Path::to_owned));
         // The project may be installed in place.
         if ["pyproject.toml", "setup.py"]

@@ -260,7 +260,7 @@ impl LocalRun {
         let mut plan = PlanWriter::create(folder, &head)?;
         // After a stop, no file is read any more.
         let find_records = |listed: Result<ListedPiece>| {
-            add_records(listed?, Some(index).filter(|_| !self.executor.is_stopped()))
+            add_records(listed?, (!self.executor.is_stopped()).then_some(index))
         };
         planner.decide_all(
             list.read_pieces(commands.uses_index())?.map(find_records),

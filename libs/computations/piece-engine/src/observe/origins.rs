@@ -474,6 +474,6 @@ impl Origins {
 fn locate_parent(path: &RawText) -> RawText {
     path.as_path()
         .parent()
-        .filter(|parent| *parent != "")
+        .filter(|parent| !parent.is_empty())
         .map_or_else(|| ".".into(), RawText::from)
 }

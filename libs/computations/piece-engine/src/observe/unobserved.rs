@@ -68,7 +68,8 @@ impl UnobservedResults {
         };
         let has_changed = |entry: &walkdir::DirEntry| {
             let Some(about) = entry
-                .metadata()
+                .path()
+                .symlink_metadata()
                 .ok()
                 .filter(|about| about.is_file() && !own.is_redirected(about))
             else {

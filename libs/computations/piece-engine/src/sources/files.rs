@@ -309,7 +309,10 @@ impl FoundFiles {
     }
 }
 
-fn read_entry(entry: walkdir::Result<DirEntry>, folder: &Path) -> Result<DirEntry> {
+fn read_entry(
+    entry: std::result::Result<DirEntry, walkdir::Error>,
+    folder: &Path,
+) -> Result<DirEntry> {
     entry.or_else(|error| {
         let path = error.path().unwrap_or(folder).to_owned();
         Err(error

@@ -166,7 +166,7 @@ impl Heading {
                 "the first line must be the header row, with a name for each column",
             ));
         }
-        Ok(Some(heading).filter(|_| !names.is_empty()))
+        Ok((!names.is_empty()).then_some(heading))
     }
 
     /// Recognizes the first row of R's `write.table`, whose heading has no cell for the names of the rows.

@@ -49,7 +49,7 @@ impl PieceWorker {
         };
         attempt.end(&mut finished, &self.folders.out, &context.executor.masker);
         bundle.append(&output)?;
-        let out = Some(&*self.folders.out).filter(|_| template.uses_out() || self.watch.collects());
+        let out = (template.uses_out() || self.watch.collects()).then_some(&*self.folders.out);
         let record = context
             .executor
             .store_outputs(finished, begin, out, bundle)?;

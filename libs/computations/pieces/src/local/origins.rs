@@ -242,7 +242,7 @@ impl RunFolder {
                     && !path.as_path().exists();
                 latest.insert(
                     (path, kind == VersionKind::Wanted),
-                    Some(offset).filter(|_| !is_gone),
+                    (!is_gone).then_some(offset),
                 );
             }
         });

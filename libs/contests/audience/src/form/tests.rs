@@ -17,7 +17,9 @@ fn create_contest(template: Template, choices: Vec<String>) -> Definition {
 fn render(definition: &Definition) -> String {
     let answers = Answers::default();
     let form = Form::new(definition, &answers);
-    form.render(Texts::for_request(&HeaderMap::new())).markup.0
+    form.render(Texts::for_request(&HeaderMap::new()))
+        .markup
+        .into_string()
 }
 
 #[test]

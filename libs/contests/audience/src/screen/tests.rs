@@ -45,7 +45,7 @@ fn show(votes: &[(&str, i64)], revealed_from: Option<u64>) -> (String, String) {
     let html = screen
         .render_live(Texts::for_request(&HeaderMap::new()))
         .markup
-        .0;
+        .into_string();
     let parts = html
         .split('<')
         .filter_map(|part| part.split_once('>'))

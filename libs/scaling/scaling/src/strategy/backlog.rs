@@ -48,7 +48,7 @@ fn learn_throughput(input: &StrategyInput<'_>) -> Option<f64> {
             Some(known + LEARNING_RATE * (measured - known))
         }
         (Some(known), Some(measured)) => Some(known.max(measured)),
-        (None, Some(measured)) => Some(measured).filter(|_| are_busy(input)),
+        (None, Some(measured)) => are_busy(input).then_some(measured),
         (known, None) => known,
     }
 }

@@ -70,7 +70,12 @@ pub(super) fn choose_proxy(
         return Err(unusable());
     }
     // Without exceptions, the matcher returns a proxy for every server. If it returns none, the URL is invalid.
-    let matcher = |exceptions: String| Matcher::builder().all(url.clone()).no(exceptions).build();
+    let matcher = |exceptions: String| {
+        Matcher::builder()
+            .all(url.clone())
+            .no(exceptions)
+            .build_lossy()
+    };
     matcher(String::new())
         .intercept(server)
         .ok_or_else(unusable)?;
@@ -114,6 +119,8 @@ pub(super) fn build_client(
     config: Config,
     proxy: Option<&Intercept>,
 ) -> Result<Client, kube::Error> {
+    tls::install_tls();
+
     let Some(proxy) = proxy else {
         return Ok(ClientBuilder::try_from(config)?.build());
     };

@@ -45,8 +45,8 @@ struct IssuedClient {
 
 impl IssuedClient {
     fn is_expiring(&self) -> bool {
-        let expiry = self.client.valid_until().as_ref();
-        expiry.is_some_and(|expiry| Timestamp::now() + EXPIRY_MARGIN >= *expiry)
+        let expiry = self.client.valid_until().map(crate::from_kube_time);
+        expiry.is_some_and(|expiry| Timestamp::now() + EXPIRY_MARGIN >= expiry)
             && self.at.elapsed() >= MIN_RENEWAL_INTERVAL
     }
 }

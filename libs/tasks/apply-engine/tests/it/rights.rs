@@ -154,7 +154,7 @@ async fn all_tasks_applied_concurrently_under_a_quota_succeed() {
     // Controllers and other API servers update quotas all the time, too.
     let path = harness.path("/api/v1", "resourcequotas/small");
     let counting = join_all((0..16).map(async |writer| {
-        for number in 0.. {
+        for number in 0..u64::MAX {
             let change = json!({"metadata": {"annotations": {format!("writer-{writer}"): number.to_string()}}});
             harness.send(Method::PATCH, &path, &change).await;
         }

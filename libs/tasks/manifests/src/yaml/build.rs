@@ -109,21 +109,27 @@ impl<'b> DocumentBuilder<'b> {
     ) -> Result<(), Stop> {
         let here = span_start(span);
         match event {
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar {
+                value,
+                style,
+                anchor_id,
+                tag,
+                ..
+            } => {
                 let tag = self.resolve_tag(tag.as_deref(), here, report);
-                self.add_scalar(&text, tag, style, (anchor, here), report)
+                self.add_scalar(&value, tag, style, (anchor_id, here), report)
             }
-            Event::SequenceStart(_, anchor, tag) => {
+            Event::SequenceStart { anchor_id, tag, .. } => {
                 self.resolve_tag(tag.as_deref(), here, report);
-                self.open_collection(Content::List(vec![]), anchor, here)
+                self.open_collection(Content::List(vec![]), anchor_id, here)
             }
-            Event::MappingStart(_, anchor, tag) => {
+            Event::MappingStart { anchor_id, tag, .. } => {
                 self.resolve_tag(tag.as_deref(), here, report);
-                self.open_collection(Content::Map(OpenMap::default()), anchor, here)
+                self.open_collection(Content::Map(OpenMap::default()), anchor_id, here)
             }
-            Event::SequenceEnd | Event::MappingEnd => self.close_collection(report),
-            Event::Alias(anchor) => self.expand_alias(anchor, here, report),
-            Event::UnresolvedAlias(_) => {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => self.close_collection(report),
+            Event::Alias { anchor_id, .. } => self.expand_alias(anchor_id, here, report),
+            Event::UnresolvedAlias { .. } => {
                 self.report_error(
                     here,
                     "unknown_alias",
@@ -306,7 +312,7 @@ impl<'b> DocumentBuilder<'b> {
         // The text of the anchor is resolved already. If the alias is a key, quotes keep it from being resolved again.
         let scalar = node
             .text()
-            .map(|text| (text.to_owned(), Tag::Str, ScalarStyle::DoubleQuoted));
+            .map(|text| (text.to_owned(), Tag::Str, ScalarStyle::double_quoted()));
         self.add_parsed(Parsed { node, cost, scalar }, report)
     }
 
@@ -364,7 +370,7 @@ impl<'b> DocumentBuilder<'b> {
             );
             return Key::Invalid;
         };
-        if text == "<<" && (*style == ScalarStyle::Plain || *tag == Tag::Ignored) {
+        if text == "<<" && (style.is_plain() || *tag == Tag::Ignored) {
             return Key::Merge(here);
         }
         match scalar::resolve_key(*tag, text, *style) {

@@ -54,7 +54,7 @@ impl Tag {
 pub fn resolve_scalar(tag: Tag, text: &str, style: ScalarStyle) -> Result<Data, &'static str> {
     let owned = || Data::String(text.to_owned());
     match tag {
-        Tag::None if style == ScalarStyle::Plain => resolve_plain(text),
+        Tag::None if style.is_plain() => resolve_plain(text),
         Tag::None | Tag::Str | Tag::Ignored => Ok(owned()),
         Tag::Timestamp if looks_like_date(text) => Ok(owned()),
         Tag::Timestamp => Err("is tagged !!timestamp but is not a date; remove the tag"),

@@ -125,7 +125,7 @@ impl ControlPlane {
             let parts = [manager, self.scheduler_command(&scheduler)];
             self.controllers = parts
                 .into_iter()
-                .chain(Some(kwok).filter(|_| !options.has_real_node))
+                .chain((!options.has_real_node).then_some(kwok))
                 .map(|(name, mut command)| {
                     command.arg("--kubeconfig").arg(kubeconfig);
                     Process::start(name, command, &self.folder.join(format!("{name}.log")))

@@ -72,7 +72,7 @@ async fn start_tls(folder: &Folder, to: u16) -> u16 {
 async fn start_tls_with(folder: &Folder, to: u16, clients: Arc<dyn ClientCertVerifier>) -> u16 {
     let certificate = CertificateDer::from_pem_file(folder.path().join("certificate.pem")).unwrap();
     let key = PrivateKeyDer::from_pem_file(folder.path().join("key.pem")).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(::tls::create_provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap();
@@ -189,7 +189,7 @@ async fn redis_and_rabbitmq_sources_present_a_client_certificate() {
     roots
         .add(CertificateDer::from_pem_file(&files.authority).unwrap())
         .unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(::tls::create_provider());
     let clients = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider)
         .build()
         .unwrap();

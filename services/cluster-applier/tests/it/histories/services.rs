@@ -64,7 +64,7 @@ impl Stores {
     async fn count_effect(&self) {
         if self
             .effects_left
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
                 left.checked_sub(1)
             })
             == Ok(1)

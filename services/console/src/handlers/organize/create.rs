@@ -14,7 +14,7 @@ use contests::{
     templates::{Template, TemplateAnswers},
 };
 use jiff::Timestamp;
-use maud::Markup;
+use maud::Html;
 use task_model::Problem;
 
 use super::{
@@ -33,7 +33,7 @@ use crate::{
 /// Code of the API's error for a name that another contest has.
 pub(super) const NAME_TAKEN: &str = "name-taken";
 
-pub async fn show_form(reader: PageReader) -> Result<Markup, PageError> {
+pub async fn show_form(reader: PageReader) -> Result<Html, PageError> {
     // Leads to the login before anything is typed.
     reader.client.contests().await?;
     let form = NewContestForm {

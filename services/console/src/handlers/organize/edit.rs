@@ -8,7 +8,7 @@ use axum::{
 };
 use client::{ContestSource, PutContestOptions};
 use contests::Definition;
-use maud::Markup;
+use maud::Html;
 use task_model::Problem;
 
 use super::{explain_failure, split_lines};
@@ -18,7 +18,7 @@ use crate::{
     session::PageReader,
 };
 
-pub async fn show_form(reader: PageReader, Path(name): Path<String>) -> Result<Markup, PageError> {
+pub async fn show_form(reader: PageReader, Path(name): Path<String>) -> Result<Html, PageError> {
     let (_, definition) = reader.client.contest_defined(&name).await?;
     let form = EditForm {
         revision: definition.revision().to_string(),

@@ -3,7 +3,7 @@
 use axum::{Form, extract::Path, response::Redirect};
 use client::{ContestSource, PutContestOptions};
 use contests::api::RoundCommand;
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 
 use super::{create::NAME_TAKEN, manage::wait_for_gate, short_name::list_copy_names};
@@ -22,7 +22,7 @@ pub struct RevealForm {
 pub async fn show_clear_form(
     reader: PageReader,
     Path(name): Path<String>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let (contest, standings) = tokio::join!(
         reader.client.contest(&name),
         reader.client.standings(&name, &[("top", "1")])

@@ -7,7 +7,7 @@ use axum::{
 };
 use client::{ContestSource, PutContestOptions};
 use contests::Definition;
-use maud::Markup;
+use maud::Html;
 use task_model::Problem;
 
 use super::explain_failure;
@@ -17,7 +17,7 @@ use crate::{
     session::PageReader,
 };
 
-pub async fn show_form(reader: PageReader) -> Result<Markup, PageError> {
+pub async fn show_form(reader: PageReader) -> Result<Html, PageError> {
     // Leads to the login before anything is typed.
     reader.client.contests().await?;
     Ok(organize::render_file_form(

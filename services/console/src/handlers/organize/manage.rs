@@ -11,7 +11,7 @@ use axum::{
 use client::{Client, Error};
 use contests::Gate;
 use jiff::{SignedDuration, Timestamp};
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use task_model::Problem;
 
@@ -78,7 +78,7 @@ pub(super) async fn show_with_problems(
 pub async fn show_changes(
     reader: PageReader,
     Path(name): Path<String>,
-) -> Result<(HeaderMap, Markup), PageError> {
+) -> Result<(HeaderMap, Html), PageError> {
     let managed = Box::pin(read_contest(&reader.client, &name)).await?;
     let headers = HeaderMap::from_iter([(PAUSE_HEADER, HeaderValue::from_static("2000"))]);
     Ok((headers, organize::manage_live(&managed)))

@@ -7,7 +7,7 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use contests::Definition;
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 use task_model::Problem;
 
@@ -57,7 +57,7 @@ pub async fn show_page(
     reader: PageReader,
     Path(name): Path<String>,
     Query(asked): Query<TextsQuery>,
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     render_page(&reader, &name, &asked.search, &[]).await
 }
 
@@ -66,7 +66,7 @@ async fn render_page(
     name: &str,
     search: &str,
     problems: &[Problem],
-) -> Result<Markup, PageError> {
+) -> Result<Html, PageError> {
     let ((_, definition), standings) = tokio::try_join!(
         reader.client.contest_defined(name),
         reader.client.standings(name, &[])

@@ -127,9 +127,7 @@ pub async fn run_command(
         is_simulated,
         ..RunForm::default()
     };
-    let files = read_parts(multipart, &mut form, MAX_BODY_BYTES)
-        .await
-        .map_err(|problem| vec![problem]);
+    let files = read_parts(multipart, &mut form, MAX_BODY_BYTES).await;
     let (status, problems) = match files.and_then(|files| Ok((read_run(&form)?, files))) {
         Err(problems) => (StatusCode::UNPROCESSABLE_ENTITY, problems),
         Ok((run, files)) => match Box::pin(send_run(&reader.client, &form, run, files)).await {

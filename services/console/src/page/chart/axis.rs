@@ -1,7 +1,7 @@
 //! Axes with round values.
 
 use contests::duration;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::format_percent;
 use crate::page::format_decimal;
@@ -128,7 +128,7 @@ impl Axis {
     }
 
     /// Renders horizontal grid lines, with their labels left of the image.
-    pub(super) fn render_rows(&self) -> Markup {
+    pub(super) fn render_rows(&self) -> Html {
         html! {
             g {
                 @for (position, label) in self.list_ticks() {
@@ -149,7 +149,7 @@ impl Axis {
 }
 
 /// Renders a label below a position. Those at the edges stay inside of the image.
-pub(super) fn render_lower_label(position: f64, label: &str, time: Option<(i64, &str)>) -> Markup {
+pub(super) fn render_lower_label(position: f64, label: &str, time: Option<(i64, &str)>) -> Html {
     let anchor = match position {
         ..0.06 => "start",
         0.94.. => "end",

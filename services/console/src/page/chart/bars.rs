@@ -1,6 +1,6 @@
 //! Horizontal bars: a list with each row's place, name and value as text, and a drawing that screen readers skip.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Axis, Color, axis::render_lower_label, format_percent, name_class, render_area};
 
@@ -25,7 +25,7 @@ pub struct Segment {
     pub tip: String,
 }
 
-pub fn render_bars(summary: &str, bars: &[Bar], axis: &Axis) -> Markup {
+pub fn render_bars(summary: &str, bars: &[Bar], axis: &Axis) -> Html {
     let ticks = axis.list_ticks();
     let grid = html! {
         @for (position, label) in &ticks {
@@ -39,7 +39,7 @@ pub fn render_bars(summary: &str, bars: &[Bar], axis: &Axis) -> Markup {
     render_area("bar-chart", summary, &content)
 }
 
-fn render_bar(bar: &Bar, grid: &Markup) -> Markup {
+fn render_bar(bar: &Bar, grid: &Html) -> Html {
     // Then the whole row shows its value, however short the bar is.
     let own_tip = if let [only] = &bar.segments[..] {
         Some(&only.tip)

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use contests::chart::share_hue;
 use jiff::{Timestamp, tz::TimeZone};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Axis, Color, axis::render_lower_label, format_percent, name_class, render_area};
 
@@ -117,7 +117,7 @@ impl LineChart<'_> {
         points
     }
 
-    pub fn render(&self) -> Markup {
+    pub fn render(&self) -> Html {
         let points: Vec<_> = self
             .lines
             .iter()
@@ -160,7 +160,7 @@ impl LineChart<'_> {
     }
 
     /// Renders the name of each line next to a sample of it.
-    pub fn render_legend(&self) -> Markup {
+    pub fn render_legend(&self) -> Html {
         html! {
             ul.legend role="list" {
                 @for (number, line) in self.lines.iter().enumerate() {
@@ -235,7 +235,7 @@ impl LineChart<'_> {
     }
 
     /// Renders vertical grid lines at round times. The script changes their labels from UTC to the reader's zone.
-    fn render_times(&self) -> Markup {
+    fn render_times(&self) -> Html {
         let [start, end] = self.range;
         let wanted = (end - start)
             / if end - start < 2 * MINUTE {
@@ -258,7 +258,7 @@ impl LineChart<'_> {
             g {
                 @for (number, time) in (first..=end.div_euclid(step)).map(|steps| steps * step).enumerate() {
                     @let position = self.locate_time(time);
-                    @let label = Timestamp::from_second(time).unwrap_or_default().to_zoned(TimeZone::UTC).strftime(format).to_string();
+                    @let label = Timestamp::from_second(time).unwrap_or_default().to_zoned_datetime(TimeZone::UTC).strftime(format).to_string();
                     line.grid x1=(format_percent(position)) x2=(format_percent(position)) y2="100%" {}
                     (render_lower_label(position, &(label + if number == 0 { " UTC" } else { "" }), Some((time, precision))))
                 }

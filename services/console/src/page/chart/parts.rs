@@ -1,6 +1,6 @@
 //! Parts of a whole: as a ring, or as columns.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     Axis, Color, axis::render_lower_label, format_percent, name_class, render_area, render_swatch,
@@ -43,7 +43,7 @@ impl Part {
 }
 
 /// Renders a ring that begins at the top, and a list with the values.
-pub fn render_shares(summary: &str, parts: &[Part]) -> Markup {
+pub fn render_shares(summary: &str, parts: &[Part]) -> Html {
     let whole: f64 = parts.iter().map(|part| part.amount).sum();
     let starts = parts.iter().scan(0.0, |sum, part| {
         Some(std::mem::replace(sum, *sum + part.amount))
@@ -69,7 +69,7 @@ pub fn render_shares(summary: &str, parts: &[Part]) -> Markup {
 }
 
 /// Renders one column per part, in their order.
-pub fn render_columns(summary: &str, parts: &[Part]) -> Markup {
+pub fn render_columns(summary: &str, parts: &[Part]) -> Html {
     let whole: f64 = parts.iter().map(|part| part.amount).sum();
     let axis = Axis::fit(parts.iter().map(|part| part.amount).chain([0.0]), 1.0);
     let width = 1.0 / parts.len() as f64;

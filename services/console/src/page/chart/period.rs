@@ -1,7 +1,7 @@
 //! The range of time that charts show.
 
 use jiff::SignedDuration;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 /// A range of time that ends with the latest values.
@@ -64,7 +64,7 @@ impl Period {
 }
 
 /// Renders links that choose a period; `None` is all the time. `address` ends with `?` or `&`.
-pub fn render_periods(address: &str, periods: &[Option<Period>], chosen: Option<Period>) -> Markup {
+pub fn render_periods(address: &str, periods: &[Option<Period>], chosen: Option<Period>) -> Html {
     html! {
         nav.periods aria-label="Period" {
             @for period in periods {

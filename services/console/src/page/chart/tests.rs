@@ -58,7 +58,7 @@ fn render_line(style: LineStyle, values: &[Option<f64>], start: i64) -> String {
         format,
     }
     .render()
-    .0
+    .into_string()
 }
 
 #[test]
@@ -105,11 +105,15 @@ fn the_slices_of_a_ring_follow_each_other() {
         value: amount.to_string(),
         color: None,
     };
-    let ring = render_shares("", &[part(3.0), part(0.0), part(1.0)]).0;
+    let ring = render_shares("", &[part(3.0), part(0.0), part(1.0)]).into_string();
     assert!(
         ring.contains(r#"stroke-dasharray="25.00 100" stroke-dashoffset="-75.00""#),
         "{ring}"
     );
     assert_eq!(ring.matches("<circle").count(), 2);
-    assert!(!render_shares("", &[part(0.0)]).0.contains("NaN"));
+    assert!(
+        !render_shares("", &[part(0.0)])
+            .into_string()
+            .contains("NaN")
+    );
 }

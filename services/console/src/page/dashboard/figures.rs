@@ -1,7 +1,7 @@
 //! The large figures of a contest.
 
 use contests::{ContestKind, chart::ChartKind};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::format_rate;
 use crate::page::{
@@ -10,7 +10,7 @@ use crate::page::{
     standings::{format_value, state_badge},
 };
 
-pub(super) fn render_figures(page: &ContestPage) -> Markup {
+pub(super) fn render_figures(page: &ContestPage) -> Html {
     let standings = &page.standings;
     let totals = &standings.totals;
     let aside = [

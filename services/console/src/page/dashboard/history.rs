@@ -4,7 +4,7 @@ use contests::{
     ContestKind, decimal, duration,
     standings::{MAX_HISTORY_ROWS, RankingKind, RowHistory, StandingsHistory},
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::render_panel;
 use crate::page::{
@@ -43,7 +43,7 @@ fn find_range(history: &StandingsHistory, period: Option<Period>) -> Option<[i64
 }
 
 /// Renders the values of the board's first rows over time. `corner` has the links to other periods.
-pub fn render_course(page: &ContestPage, corner: &Markup) -> Markup {
+pub fn render_course(page: &ContestPage, corner: &Html) -> Html {
     let Some((board, history)) = page.board().zip(page.history.as_ref()) else {
         return html! {};
     };
@@ -54,7 +54,7 @@ pub fn render_course(page: &ContestPage, corner: &Markup) -> Markup {
     render_panel("course", "Over time", corner, &content)
 }
 
-fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 2]) -> Markup {
+fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 2]) -> Html {
     let decimals = history.decimals.unwrap_or(0);
     let scale = decimal::scale(decimals) as f64;
     let is_count = board.ranking.kind == RankingKind::Count;
@@ -117,7 +117,7 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
 }
 
 /// Renders the ballots counted per second over time.
-pub(super) fn render_rate_chart(page: &ContestPage) -> Markup {
+pub(super) fn render_rate_chart(page: &ContestPage) -> Html {
     let Some(history) = &page.history else {
         return html! {};
     };

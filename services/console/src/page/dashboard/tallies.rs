@@ -5,7 +5,7 @@ use contests::{
     decimal,
     standings::{RankingRow, RowValue},
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::render_panel;
 use crate::page::{
@@ -23,7 +23,7 @@ const MAX_ROWS: usize = 7;
 const STAR_COLOR: usize = 1;
 
 /// Renders a tally in its frame. `corner` has the link to its table.
-pub fn render_tally(tally: TitledTally<'_>, corner: &Markup) -> Markup {
+pub fn render_tally(tally: TitledTally<'_>, corner: &Html) -> Html {
     let is_board = tally.rules.name == tally.definition.tallies[tally.definition.board].name;
     let rows = &tally.ranking.rows;
     let shown = &rows[..rows
@@ -55,7 +55,7 @@ pub fn render_tally(tally: TitledTally<'_>, corner: &Markup) -> Markup {
 }
 
 /// Renders rows as bars.
-pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Markup {
+pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Html {
     let is_descending = tally.rules.order.is_descending();
     let BarScale { start, end, .. } = BarScale::fit(rows, tally.rules.order);
     let decimals = rows
@@ -106,7 +106,7 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Markup {
     )
 }
 
-fn render_ring(tally: TitledTally<'_>) -> Markup {
+fn render_ring(tally: TitledTally<'_>) -> Html {
     let to_part = |row: &RankingRow| Part {
         name: row_label(&row.key),
         amount: row.value.as_ref().map_or(0.0, RowValue::to_float),
@@ -120,7 +120,7 @@ fn render_ring(tally: TitledTally<'_>) -> Markup {
 }
 
 /// Renders how often each number of a part of the key was given. `None` if a row has a number outside of the limits.
-fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Markup> {
+fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Html> {
     let field = &tally.definition.fields[tally.rules.by[part]];
     let numbers = field.list_few_values()?;
     let mut counts = vec![0; numbers.len()];
@@ -143,7 +143,7 @@ fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Markup> {
     ))
 }
 
-fn render_stacks(tally: TitledTally<'_>, table: &MedalTable<'_>) -> Markup {
+fn render_stacks(tally: TitledTally<'_>, table: &MedalTable<'_>) -> Html {
     let rows = &table.rows[..table.rows.len().min(MAX_ROWS)];
     let scale = decimal::scale(table.decimals) as f64;
     let axis = Axis::fit(

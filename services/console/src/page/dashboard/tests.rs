@@ -32,7 +32,7 @@ fn render(definition: Definition, counters: &[(&str, i64)], top: Option<usize>) 
         layout,
         period: None,
     })
-    .0
+    .into_string()
 }
 
 fn define_race(tallies: &str) -> Definition {

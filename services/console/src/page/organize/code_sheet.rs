@@ -2,7 +2,7 @@
 
 use audience::Texts;
 use client::{Codes, Contest};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{manage_path, render_local_warning, render_page};
 
@@ -23,7 +23,7 @@ pub struct CodeSheet {
 }
 
 /// Renders the page with the slips. Only they are printed, in the language of `texts`.
-pub fn render_code_sheet(sheet: &CodeSheet, texts: &Texts, signed_in: Option<&str>) -> Markup {
+pub fn render_code_sheet(sheet: &CodeSheet, texts: &Texts, signed_in: Option<&str>) -> Html {
     let CodeSheet {
         contest,
         codes,

@@ -2,13 +2,13 @@
 
 use client::Contest;
 use contests::gate::ContestState;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{manage_path, render_page};
 use crate::page::format_count;
 
 /// Renders the question whether to clear the votes. `counted` is `None` if the standings cannot be read.
-pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: Option<&str>) -> Markup {
+pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: Option<&str>) -> Html {
     let path = manage_path(&contest.name);
     let content = html! {
         h1 { "Clear the votes of " (contest.title) "?" }
@@ -36,7 +36,7 @@ pub fn confirm_close(
     gaps: &[String],
     minutes: Option<&str>,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let path = manage_path(contest);
     let content = html! {
         h1 { "Scores are missing" }

@@ -1,7 +1,7 @@
 //! The form that changes the question and the choices of a contest.
 
 use contests::{Definition, definition::BallotField};
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::Problem;
 
 use super::{
@@ -55,7 +55,7 @@ pub fn render_edit_form(
     form: &EditForm,
     problems: &[Problem],
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let [title, choices, added] = FIELDS.map(|(name, label, hint)| Field {
         name,
         label,

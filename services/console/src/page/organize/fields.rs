@@ -1,6 +1,6 @@
 //! Fields of the organizer's forms, each with its label, its hint and its problems.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::Problem;
 
 use crate::page::{format_count, message::render_message};
@@ -21,7 +21,7 @@ pub(super) type RadioButton<T> = (T, &'static str, &'static str, &'static str);
 
 impl Field<'_> {
     /// Renders a line of text.
-    pub(super) fn render_line(self, value: &str) -> Markup {
+    pub(super) fn render_line(self, value: &str) -> Html {
         self.render_around(&html! {
             input id={ "f-" (self.name) } type="text" name=(self.name) value=(value) autocomplete="off"
                 aria-invalid=[self.invalid()] aria-describedby={ "d-" (self.name) };
@@ -29,7 +29,7 @@ impl Field<'_> {
     }
 
     /// Renders several lines of text.
-    pub(super) fn render_lines(self, value: &str) -> Markup {
+    pub(super) fn render_lines(self, value: &str) -> Html {
         self.render_around(&html! {
             // Browsers drop one line break at the start.
             textarea.lines id={ "f-" (self.name) } name=(self.name) autocomplete="off"
@@ -42,7 +42,7 @@ impl Field<'_> {
         self,
         buttons: &[RadioButton<T>],
         chosen: &T,
-    ) -> Markup {
+    ) -> Html {
         html! {
             fieldset id={ "f-" (self.name) } {
                 legend { (self.label) }
@@ -59,12 +59,12 @@ impl Field<'_> {
         }
     }
 
-    fn render_around(self, input: &Markup) -> Markup {
+    fn render_around(self, input: &Html) -> Html {
         html! { div { label for={ "f-" (self.name) } { (self.label) } (self.render_description()) (input) } }
     }
 
     /// Renders the hint and the problems.
-    pub(super) fn render_description(self) -> Markup {
+    pub(super) fn render_description(self) -> Html {
         html! {
             div id={ "d-" (self.name) } {
                 @if !self.hint.is_empty() { p.hint { (self.hint) } }
@@ -89,7 +89,7 @@ fn is_about(problem: &Problem, name: &str) -> bool {
 }
 
 /// Renders a problem. That of an item begins with the item's number, from 1.
-fn render_problem(problem: &Problem) -> Markup {
+fn render_problem(problem: &Problem) -> Html {
     let index = problem
         .field
         .split_once('[')
@@ -98,7 +98,7 @@ fn render_problem(problem: &Problem) -> Markup {
 }
 
 /// Renders all problems above a form. `fields` has the name and the label of each field that problems link to.
-pub(super) fn render_summary(problems: &[Problem], fields: &[(&str, &str)]) -> Markup {
+pub(super) fn render_summary(problems: &[Problem], fields: &[(&str, &str)]) -> Html {
     html! {
         @if !problems.is_empty() {
             section role="alert" aria-labelledby="refused" {

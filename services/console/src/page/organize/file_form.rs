@@ -1,7 +1,7 @@
 //! The form that takes a contest file.
 
 use contests::Definition;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::Problem;
 
 use super::{FILE_PATH, NEW_PATH, manage_path, render_page};
@@ -24,7 +24,7 @@ pub fn render_file_form(
     form: &ContestFileForm,
     problems: &[Problem],
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let content = html! {
         h1 { "Contest from a file" }
         p.hint { "For a simple question, " a href=(NEW_PATH) { "use a template" } "." }
@@ -60,7 +60,7 @@ pub fn render_warnings(
     definition: &Definition,
     warnings: &[Problem],
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let content = html! {
         h1 { (definition.title) }
         p role="status" { "The contest is stored, with " (format_count(warnings.len(), "warning")) "." }
@@ -71,7 +71,7 @@ pub fn render_warnings(
 }
 
 /// Renders problems with line and column, which only those with a file's name have. Each gets an entry of its own.
-fn render_with_lines(problems: &[Problem]) -> Markup {
+fn render_with_lines(problems: &[Problem]) -> Html {
     let name_file = |problem: &Problem| {
         let is_unnamed = problem.file.is_empty() && problem.line > 0;
         Problem {

@@ -3,7 +3,7 @@
 use client::Contest;
 use contests::{Definition, Gate, Standings, gate::ContestState, jury::Jury, standings::Reveal};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{jury::render_jury, manage_path, texts::render_removal};
 use crate::{
@@ -46,7 +46,7 @@ impl ManagedContest {
 }
 
 /// Renders the live part of the page.
-pub fn manage_live(managed: &ManagedContest) -> Markup {
+pub fn manage_live(managed: &ManagedContest) -> Html {
     let state = managed.contest.state;
     let standings = managed.standings.as_ref();
     let is_running = matches!(state, ContestState::Open | ContestState::Upcoming);
@@ -90,7 +90,7 @@ pub fn manage_live(managed: &ManagedContest) -> Markup {
 }
 
 // The keys make the script replace a form, instead of turning a focused button into its opposite.
-fn render_commands(managed: &ManagedContest) -> Markup {
+fn render_commands(managed: &ManagedContest) -> Html {
     let action = format!("{}/gate", manage_path(&managed.contest.name));
     let render_button = |label: &str, opens: bool| {
         html! {
@@ -127,7 +127,7 @@ fn render_commands(managed: &ManagedContest) -> Markup {
     }
 }
 
-fn render_reveal(contest: &str, reveal: Reveal, is_final: bool) -> Markup {
+fn render_reveal(contest: &str, reveal: Reveal, is_final: bool) -> Html {
     let Some(next) = reveal.next else {
         return html! { p.soft data-key="revealed" { "The winner is revealed." } };
     };

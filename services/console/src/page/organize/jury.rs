@@ -5,7 +5,7 @@ use contests::{
     jury::{Judge, Jury},
     strike::describe_scores,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
 
 /// Renders the progress of a jury. It has no scores, so it may be on a projector. `round` is the one in which the
 /// reader may strike, if any.
-pub(super) fn render_jury(definition: &Definition, jury: &Jury, round: Option<Round>) -> Markup {
+pub(super) fn render_jury(definition: &Definition, jury: &Jury, round: Option<Round>) -> Html {
     let path = format!("{}/strike", manage_path(&definition.name));
     html! {
         section #jury data-key="jury" {
@@ -54,7 +54,7 @@ pub(super) fn render_jury(definition: &Definition, jury: &Jury, round: Option<Ro
     }
 }
 
-fn render_subject(voter: &str, round: Round) -> Markup {
+fn render_subject(voter: &str, round: Round) -> Html {
     html! {
         input type="hidden" name="voter" value=(voter);
         input type="hidden" name="round" value=(round);
@@ -68,7 +68,7 @@ pub fn confirm_strike(
     round: Round,
     is_result_shown: bool,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let path = manage_path(&definition.name);
     let choices = definition
         .voters

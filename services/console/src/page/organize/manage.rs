@@ -1,7 +1,7 @@
 //! The page that manages a contest. It shows no standings, because its reader may be connected to a projector.
 
 use contests::{Definition, Round, definition::VoterProof};
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::Problem;
 
 use super::{
@@ -33,7 +33,7 @@ pub fn render_manage_page(
     base_url: &str,
     problems: &[Problem],
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let ManagedContest {
         contest,
         definition,
@@ -71,7 +71,7 @@ pub fn render_manage_page(
     render_page(&format!("Manage {}", definition.title), signed_in, &content)
 }
 
-fn render_address(definition: &Definition, base_url: &str) -> Markup {
+fn render_address(definition: &Definition, base_url: &str) -> Html {
     let url = format!("{base_url}{}", audience::vote_path(&definition.name));
     html! {
         p { "Phones vote at " a #address href=(url) target="_blank" rel="noopener" { code { (url) } } }
@@ -81,7 +81,7 @@ fn render_address(definition: &Definition, base_url: &str) -> Markup {
     }
 }
 
-fn render_codes_form(definition: &Definition, path: &str) -> Markup {
+fn render_codes_form(definition: &Definition, path: &str) -> Html {
     let count = definition
         .voters
         .judges
@@ -112,7 +112,7 @@ fn render_codes_form(definition: &Definition, path: &str) -> Markup {
     }
 }
 
-fn render_downloads(definition: &Definition, round: Round, path: &str) -> Markup {
+fn render_downloads(definition: &Definition, round: Round, path: &str) -> Html {
     html! {
         h2 { "Downloads" }
         p.hint {
@@ -139,7 +139,7 @@ fn render_downloads(definition: &Definition, round: Round, path: &str) -> Markup
     }
 }
 
-fn render_changes(managed: &ManagedContest, path: &str) -> Markup {
+fn render_changes(managed: &ManagedContest, path: &str) -> Html {
     html! {
         h2 { "Edit" }
         form.row method="post" action={ (path) "/copy" } {

@@ -4,7 +4,7 @@ use contests::{
     definition::{Visibility, VoterProof},
     templates::Template,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use task_model::Problem;
 
@@ -164,7 +164,7 @@ pub fn render_new_form(
     form: &NewContestForm,
     problems: &[Problem],
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let [
         title,
         choices,

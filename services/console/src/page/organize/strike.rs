@@ -4,7 +4,7 @@ use contests::{
     Definition,
     strike::{MAX_STRUCK_BALLOTS, StrikeCommand, StrikeState},
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{manage_path, render_page};
 use crate::page::{format_count, frame::format_sentence, message::render_message};
@@ -14,14 +14,14 @@ pub(super) fn confirmed_path(contest: &str) -> String {
     format!("{}/strike?is_confirmed=true", manage_path(contest))
 }
 
-pub(super) fn render_result_warning(is_result_shown: bool) -> Markup {
+pub(super) fn render_result_warning(is_result_shown: bool) -> Html {
     html! {
         @if is_result_shown { p #result-shown .reason.busy role="alert" { "People have seen the result, and this may change it." } }
     }
 }
 
 /// Renders the forms that find ballots to strike.
-pub(super) fn render_strike_search(definition: &Definition) -> Markup {
+pub(super) fn render_strike_search(definition: &Definition) -> Html {
     let takes_voters = !definition.is_secret() && !definition.voters.is_jury;
     let inputs = takes_voters
         .then_some(("voter", "Voter"))
@@ -49,7 +49,7 @@ pub fn confirm_ballots(
     state: Option<StrikeState>,
     is_result_shown: bool,
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let [can_strike, can_restore] = state.map_or([!command.undo, command.undo], |state| {
         [
             (1..=MAX_STRUCK_BALLOTS as u64).contains(&state.counted),

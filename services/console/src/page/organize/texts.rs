@@ -1,7 +1,7 @@
 //! Texts that people have typed, with the buttons that remove and rename them.
 
 use contests::{Definition, Standings, definition::BallotField};
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::Problem;
 
 use super::{fields::render_summary, manage_path, render_page};
@@ -37,7 +37,7 @@ fn sort_texts(mut texts: Vec<&str>, limit: usize) -> Vec<&str> {
 }
 
 /// Renders the texts for the page that manages a contest. That may be on a projector, so hidden ones stay hidden.
-pub(super) fn render_removal(definition: &Definition, standings: &Standings) -> Markup {
+pub(super) fn render_removal(definition: &Definition, standings: &Standings) -> Html {
     let path = format!("{}/texts", manage_path(&definition.name));
     html! {
         @for field in list_typed_fields(definition) {
@@ -71,7 +71,7 @@ fn caption_texts(definition: &Definition, field: &BallotField) -> String {
 }
 
 /// The form has the number of removed texts, so that a double click restores one.
-fn render_restore(field: &BallotField, action: &str) -> Markup {
+fn render_restore(field: &BallotField, action: &str) -> Html {
     html! {
         @if !field.removed.is_empty() {
             form.row.restore method="post" action=(action) {
@@ -90,7 +90,7 @@ pub fn render_texts_page(
     search: &str,
     problems: &[Problem],
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let path = format!("{}/texts", manage_path(&definition.name));
     let wanted = search.trim().to_lowercase();
     let content = html! {
@@ -119,7 +119,7 @@ pub fn render_texts_page(
 }
 
 /// Enter presses the first button, so that is not the one that removes.
-fn render_text(field: &BallotField, text: &str, path: &str) -> Markup {
+fn render_text(field: &BallotField, text: &str, path: &str) -> Html {
     html! {
         li {
             form.row method="post" action=(path) {

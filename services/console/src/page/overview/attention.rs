@@ -1,6 +1,6 @@
 //! The top of the overview: everything that needs attention, the most serious first.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use pieces::Phase;
 use system_report::{api::Flow, parts::BALLOTS, wording::describe_problem};
 use task_model::trial::TrialStep;
@@ -303,7 +303,7 @@ pub(super) fn summarize_issues(issues: &[Issue], unchecked: &[&str]) -> String {
 }
 
 /// Renders the issues. The section is green only if there are none, and everything was checked.
-pub(super) fn render_issues(issues: &[Issue], unchecked: &[&str]) -> Markup {
+pub(super) fn render_issues(issues: &[Issue], unchecked: &[&str]) -> Html {
     let tone = match issues.first().map(|issue| issue.level) {
         Some(IssueLevel::Error) => "bad",
         Some(IssueLevel::Warning) => "busy",
@@ -328,7 +328,7 @@ pub(super) fn render_issues(issues: &[Issue], unchecked: &[&str]) -> Markup {
     }
 }
 
-fn render_issue(issue: &Issue) -> Markup {
+fn render_issue(issue: &Issue) -> Html {
     html! {
         li {
             @match issue.level {

@@ -1,7 +1,7 @@
 //! Health of Marea's own services.
 
 use client::ServiceWorkload;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Overview, PartError};
 use crate::page::format_count;
@@ -21,7 +21,7 @@ pub fn list_services(
 }
 
 /// Renders the services, the servers that do not respond, and the workloads that are not ready.
-pub fn render_services(overview: &Overview) -> Markup {
+pub fn render_services(overview: &Overview) -> Html {
     html! {
         section.part aria-labelledby="part-services" data-key="services" {
             h2 #part-services { "Marea's services" }
@@ -48,7 +48,7 @@ pub fn render_services(overview: &Overview) -> Markup {
 }
 
 /// Renders the workloads that are not ready, or how many there are.
-fn render_workloads(workloads: &[ServiceWorkload]) -> Markup {
+fn render_workloads(workloads: &[ServiceWorkload]) -> Html {
     let unready: Vec<_> = workloads
         .iter()
         .filter(|one| !one.text.is_empty())

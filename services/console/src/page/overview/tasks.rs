@@ -2,7 +2,7 @@
 
 use client::TaskPage;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::{State, TaskStatus};
 
 use crate::page::{reason::needs_attention, render_task_state, task_list};
@@ -40,7 +40,7 @@ fn find_urgency(task: &TaskStatus) -> Urgency {
 }
 
 /// Renders the form that searches for a task by name.
-pub fn render_search() -> Markup {
+pub fn render_search() -> Html {
     html! {
         form.row method="get" action=(task_list::PATH) role="search" aria-label="Tasks" data-key="search" {
             div {
@@ -54,7 +54,7 @@ pub fn render_search() -> Markup {
 }
 
 /// Renders the numbers by state, and the table.
-pub fn render_tasks(page: &TaskPage, now: Timestamp) -> Markup {
+pub fn render_tasks(page: &TaskPage, now: Timestamp) -> Html {
     let tasks = &page.tasks;
     if tasks.is_empty() {
         return html! { p { "No tasks yet. " a href="/upload" { "Deploy manifests" } " to create one." } };
@@ -71,7 +71,7 @@ pub fn render_tasks(page: &TaskPage, now: Timestamp) -> Markup {
     }
 }
 
-fn render_numbers(tasks: &[TaskStatus]) -> Markup {
+fn render_numbers(tasks: &[TaskStatus]) -> Html {
     let count = |state| tasks.iter().filter(|task| task.state == state).count();
     html! {
         ul.numbers aria-label="Tasks by state" {

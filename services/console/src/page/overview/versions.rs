@@ -1,6 +1,6 @@
 //! Versions on the overview: environments that are behind or have problems.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use version_board::{Name, VersionBoard, VersionCell};
 
 use crate::page::format_count;
@@ -44,7 +44,7 @@ impl<'b> EnvironmentSummary<'b> {
 }
 
 /// Renders the environments that need attention or are behind.
-pub fn render_versions(board: &VersionBoard) -> Markup {
+pub fn render_versions(board: &VersionBoard) -> Html {
     let environments = board
         .environments
         .iter()
@@ -57,7 +57,7 @@ pub fn render_versions(board: &VersionBoard) -> Markup {
     }
 }
 
-fn render_environment(one: &EnvironmentSummary<'_>) -> Markup {
+fn render_environment(one: &EnvironmentSummary<'_>) -> Html {
     let problems = one.problems.len();
     html! {
         li data-key=(one.name) {

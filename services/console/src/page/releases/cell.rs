@@ -1,7 +1,7 @@
 //! A service in one environment.
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use version_board::{CellState, Name, VersionCell};
 
 use crate::time::render_age;
@@ -10,7 +10,7 @@ use crate::time::render_age;
 const COLORS: u32 = 6;
 
 /// Renders a cell of the board. `None` if nothing was deployed.
-pub fn render_cell(environment: &Name, cell: Option<&VersionCell>, now: Timestamp) -> Markup {
+pub fn render_cell(environment: &Name, cell: Option<&VersionCell>, now: Timestamp) -> Html {
     let problem = cell.is_some_and(|cell| cell.state.is_problem());
     html! {
         td.problem[problem] role="cell" data-environment=(environment.as_str().to_uppercase()) {
@@ -23,7 +23,7 @@ pub fn render_cell(environment: &Name, cell: Option<&VersionCell>, now: Timestam
 }
 
 /// Renders version, state, person, time and lag.
-pub fn render_version(cell: &VersionCell, now: Timestamp) -> Markup {
+pub fn render_version(cell: &VersionCell, now: Timestamp) -> Html {
     html! {
         div {
             span class={ "letter c" (color_index(cell.letter)) } { (cell.letter) } " "
@@ -48,7 +48,7 @@ pub fn render_version(cell: &VersionCell, now: Timestamp) -> Markup {
 }
 
 /// Renders the explanation. A sign marks problems for people who see no red.
-fn render_state(cell: &VersionCell) -> Markup {
+fn render_state(cell: &VersionCell) -> Html {
     let (tone, sign) = match cell.state {
         CellState::Drifted | CellState::Failed => ("bad", "✗ "),
         CellState::RollingOut => ("busy", "↻ "),
@@ -60,7 +60,7 @@ fn render_state(cell: &VersionCell) -> Markup {
 }
 
 /// Renders a text, with a link if the address is one of the web.
-pub fn render_link(address: Option<&str>, text: &str) -> Markup {
+pub fn render_link(address: Option<&str>, text: &str) -> Html {
     html! {
         @if is_web_address(address) { a href=[address] { (text) } } @else { (text) }
     }

@@ -2,7 +2,7 @@
 
 use client::{ServiceVersions, ServiceWorkload};
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use version_board::{DeployedRelease, EnvironmentColumn, ReportSource};
 
 use super::{
@@ -28,7 +28,7 @@ pub struct ServiceDetails {
 }
 
 /// Renders the page of a service.
-pub fn service(details: &ServiceDetails, signed_in: Option<&str>) -> Markup {
+pub fn service(details: &ServiceDetails, signed_in: Option<&str>) -> Html {
     let name = details.service.row.name.as_str();
     let content = html! {
         p { a href=(PATH) { "← All services" } }
@@ -43,7 +43,7 @@ pub fn service(details: &ServiceDetails, signed_in: Option<&str>) -> Markup {
 }
 
 /// Renders the live part of the page.
-pub fn service_live(details: &ServiceDetails) -> Markup {
+pub fn service_live(details: &ServiceDetails) -> Html {
     let cells = &details.service.row.cells;
     html! {
         dl.facts.environments {
@@ -69,7 +69,7 @@ pub fn service_live(details: &ServiceDetails) -> Markup {
 }
 
 // The roles keep the tables tables for screen readers on phones, where CSS shows each row as a card.
-fn render_workloads(workloads: &[ServiceWorkload]) -> Markup {
+fn render_workloads(workloads: &[ServiceWorkload]) -> Html {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Workloads" #workloads {
             table.cards role="table" {
@@ -88,7 +88,7 @@ fn render_workloads(workloads: &[ServiceWorkload]) -> Markup {
     }
 }
 
-fn render_workload(one: &ServiceWorkload) -> Markup {
+fn render_workload(one: &ServiceWorkload) -> Html {
     html! {
         tr role="row" {
             th.message scope="row" role="rowheader" { (one.kind) " " (one.namespace) "/" (one.name) }
@@ -100,7 +100,7 @@ fn render_workload(one: &ServiceWorkload) -> Markup {
     }
 }
 
-fn render_history(details: &ServiceDetails) -> Markup {
+fn render_history(details: &ServiceDetails) -> Html {
     html! {
         div.scroll tabindex="0" role="region" aria-label="History" #history {
             table.cards role="table" {
@@ -119,7 +119,7 @@ fn render_history(details: &ServiceDetails) -> Markup {
     }
 }
 
-fn render_deployment(one: &DeployedRelease, now: Timestamp) -> Markup {
+fn render_deployment(one: &DeployedRelease, now: Timestamp) -> Html {
     html! {
         tr role="row" {
             th.message scope="row" role="rowheader" {

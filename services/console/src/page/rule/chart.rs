@@ -3,7 +3,7 @@
 use client::MeasurementSeries;
 use document::amounts::format_count;
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Html, html};
 use scaling::{
     RecordedDecision,
     strategy::{BUILT_IN, format_number},
@@ -29,7 +29,7 @@ fn find_start(details: &RuleDetails) -> Timestamp {
 }
 
 /// Renders the number of replicas between its limits.
-pub fn render_replicas(details: &RuleDetails) -> Markup {
+pub fn render_replicas(details: &RuleDetails) -> Html {
     let steps: Vec<&RecordedDecision> = details.decisions.iter().rev().collect();
     // Without a change in the period, the latest decision holds for all of it.
     let steps = if steps.is_empty() {
@@ -100,7 +100,7 @@ pub fn render_replicas(details: &RuleDetails) -> Markup {
 }
 
 /// Renders the values of a metric. Missing ones are gaps.
-pub fn render_metric(series: &MeasurementSeries, details: &RuleDetails) -> Markup {
+pub fn render_metric(series: &MeasurementSeries, details: &RuleDetails) -> Html {
     let (times, values): (Vec<_>, Vec<_>) = series
         .points
         .iter()
@@ -157,7 +157,7 @@ struct Figure<'a> {
 }
 
 impl Figure<'_> {
-    fn render(&self, details: &RuleDetails, times: &[i64], lines: &[Line]) -> Markup {
+    fn render(&self, details: &RuleDetails, times: &[i64], lines: &[Line]) -> Html {
         let Self {
             key,
             title,

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use pieces::{
     RunStatus,
     format::{format_count, format_seconds},
@@ -15,7 +15,7 @@ const PLOT: (f64, f64) = (100.0, 40.0);
 
 /// Renders one square per piece or group of pieces. While the run is in progress, a square shows the picture of its
 /// piece.
-pub(super) fn render_map(view: &RunView) -> Markup {
+pub(super) fn render_map(view: &RunView) -> Html {
     let status = &view.status;
     let cells = status.map.len().max(1);
     // A few pieces form one row, and more a figure of 4 by 3, like most pictures.
@@ -53,7 +53,7 @@ pub(super) fn render_map(view: &RunView) -> Markup {
 }
 
 /// Renders the number of workers over time, as steps.
-pub(super) fn render_workers(status: &RunStatus) -> Markup {
+pub(super) fn render_workers(status: &RunStatus) -> Html {
     let most = status
         .workers
         .iter()

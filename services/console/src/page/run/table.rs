@@ -1,6 +1,6 @@
 //! The pieces of a run as a table. Each heading has a link for each direction, so any order is one click away.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use pieces::{
     format::{format_bytes, format_count, format_number},
@@ -22,7 +22,7 @@ pub fn piece_table(
     order: &TableOrder,
     (name, base, back): (&str, &str, &str),
     signed_in: Option<&str>,
-) -> Markup {
+) -> Html {
     let content = html! {
         h1 { "Pieces of " a href=(back) { (name) } }
         (render_table(table, order, base, usize::MAX))
@@ -36,7 +36,7 @@ pub fn piece_table(
 }
 
 /// Renders the first rows, or only a link if the run is too large to read at each refresh.
-pub(super) fn render_preview(table: Option<&SortedTable>, base: &str) -> Markup {
+pub(super) fn render_preview(table: Option<&SortedTable>, base: &str) -> Html {
     html! {
         section #piece-table {
             h2 { "Table" }
@@ -48,7 +48,7 @@ pub(super) fn render_preview(table: Option<&SortedTable>, base: &str) -> Markup 
     }
 }
 
-fn render_table(table: &SortedTable, order: &TableOrder, base: &str, max_rows: usize) -> Markup {
+fn render_table(table: &SortedTable, order: &TableOrder, base: &str, max_rows: usize) -> Html {
     let rows = &table.rows[..table.rows.len().min(max_rows)];
     let is_sorted = |at: usize| table.columns[at] == order.sort.as_deref().unwrap_or("index");
     let cells = |at: usize| {
@@ -102,7 +102,7 @@ fn render_table(table: &SortedTable, order: &TableOrder, base: &str, max_rows: u
     }
 }
 
-fn render_heading(name: &str, base: &str) -> Markup {
+fn render_heading(name: &str, base: &str) -> Html {
     let address = format!(
         "{base}/pieces?sort={}",
         utf8_percent_encode(name, NON_ALPHANUMERIC)
@@ -114,7 +114,7 @@ fn render_heading(name: &str, base: &str) -> Markup {
     }
 }
 
-fn render_cell(column: &str, text: &str, base: &str) -> Markup {
+fn render_cell(column: &str, text: &str, base: &str) -> Html {
     html! {
         @match (column, text.parse::<f64>()) {
             ("index", _) => a href={ (base) "/log?piece=%23" (text) } title="Log" { (text) },

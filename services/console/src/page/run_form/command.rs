@@ -1,7 +1,7 @@
 //! The form that runs one command for each piece, on the cluster.
 
 use document::amounts::format_bytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 use task_model::limits::MAX_BODY_BYTES;
 
 use super::{
@@ -19,7 +19,7 @@ use crate::page::{
 pub const COMMAND_PATH: &str = "/upload/command";
 
 /// Renders the page with the form.
-pub fn render_command_form(form: &RunForm, signed_in: Option<&str>) -> Markup {
+pub fn render_command_form(form: &RunForm, signed_in: Option<&str>) -> Html {
     let is_again = !form.text("task").is_empty();
     let title = if is_again {
         format!("Run {} again", form.text("name"))
@@ -73,7 +73,7 @@ pub fn render_command_form(form: &RunForm, signed_in: Option<&str>) -> Markup {
     Frame::new(&title, NavigationItem::Tasks, signed_in).around(&content)
 }
 
-fn render_tick(form: &RunForm, name: &str, label: &str) -> Markup {
+fn render_tick(form: &RunForm, name: &str, label: &str) -> Html {
     html! {
         div.tick {
             input id=(name) type="checkbox" name=(name) value="true" checked[form.text(name) == "true"];
@@ -87,7 +87,7 @@ fn render_file(
     TextInput {
         name, label, hint, ..
     }: &TextInput,
-) -> Markup {
+) -> Html {
     html! {
         div {
             label for=(name) { (label) }

@@ -114,7 +114,7 @@ pub const COMMAND_INPUTS: [TextInput; 4] = [
     TextInput::required(
         "image",
         "Container image",
-        "Has the programs that the command needs, for example python:3.14-slim.",
+        "Has the programs that the command needs, for example python:3.15-slim.",
     ),
     TextInput::required(
         "shell",

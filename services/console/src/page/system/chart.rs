@@ -1,6 +1,6 @@
 //! A chart of the last minutes.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use system_report::wording::format_value;
 
 use crate::page::chart::{Line, LineChart, LineStyle, Period};
@@ -26,7 +26,7 @@ pub struct Times<'a> {
 
 impl Times<'_> {
     /// Renders named lines with one value per time. The chart begins with the first whole minute that has a value.
-    pub fn render_chart(self, title: &str, lines: &[(LineKind, &str, &[Option<f64>])]) -> Markup {
+    pub fn render_chart(self, title: &str, lines: &[(LineKind, &str, &[Option<f64>])]) -> Html {
         let known = |position: &usize| {
             lines
                 .iter()

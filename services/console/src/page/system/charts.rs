@@ -2,7 +2,7 @@
 //! them.
 
 use document::amounts::format_count;
-use maud::{Markup, html};
+use maud::{Html, html};
 use system_report::{
     api::{Flow, FlowHistory, FlowOrigin, RuleFlow, ScalingHistory, ServiceFlow, ServiceScaling},
     parts::OTHER_SERVICES,
@@ -16,7 +16,7 @@ use super::{
 use crate::page::{Period, rule_path};
 
 /// Renders the rates and the backlog of the ballots.
-pub fn render_ballots(flow: &Flow, period: Period) -> Markup {
+pub fn render_ballots(flow: &Flow, period: Period) -> Html {
     let ballots = &flow.ballots;
     html! {
         figure.chart #ballots {
@@ -37,7 +37,7 @@ pub fn render_ballots(flow: &Flow, period: Period) -> Markup {
     }
 }
 
-pub fn render_ballot_rates(history: &FlowHistory, period: Period) -> Markup {
+pub fn render_ballot_rates(history: &FlowHistory, period: Period) -> Html {
     let lines = [
         (LineKind::Main, "accepted", &*history.accepted),
         (LineKind::Second, "counted", &history.counted),
@@ -50,7 +50,7 @@ pub fn render_ballot_rates(history: &FlowHistory, period: Period) -> Markup {
 }
 
 /// Renders the workloads that Marea's autoscaler scales.
-pub fn render_rules(flow: &Flow, period: Period) -> Markup {
+pub fn render_rules(flow: &Flow, period: Period) -> Html {
     let Some(history) = flow.history.as_ref().filter(|_| !flow.rules.is_empty()) else {
         return html! {};
     };
@@ -64,7 +64,7 @@ pub fn render_rules(flow: &Flow, period: Period) -> Markup {
     }
 }
 
-fn render_rule(rule: &RuleFlow, times: Times<'_>, values: &ScalingHistory) -> Markup {
+fn render_rule(rule: &RuleFlow, times: Times<'_>, values: &ScalingHistory) -> Html {
     let unit = if rule.unit.is_empty() {
         "measured value"
     } else {
@@ -82,7 +82,7 @@ fn render_rule(rule: &RuleFlow, times: Times<'_>, values: &ScalingHistory) -> Ma
 }
 
 /// Renders a chart for each service, and the figures of those that are in no pipeline.
-pub fn render_services(flow: &Flow, period: Period) -> Markup {
+pub fn render_services(flow: &Flow, period: Period) -> Html {
     let is_one_process = flow.source == FlowOrigin::Process;
     html! {
         section aria-labelledby="flow-load" {
@@ -110,7 +110,7 @@ fn render_service(
     history: Option<&FlowHistory>,
     period: Period,
     is_one_process: bool,
-) -> Markup {
+) -> Html {
     let is_scaled = matches!(
         service.scaling,
         ServiceScaling::Load { .. } | ServiceScaling::Other
@@ -176,7 +176,7 @@ fn render_scaling(
     target: Option<f64>,
     times: Times<'_>,
     values: &ScalingHistory,
-) -> Markup {
+) -> Html {
     let targets: Vec<_> = values
         .replicas
         .iter()

@@ -1,26 +1,26 @@
 //! Formats figures that may be unknown.
 
 use document::amounts::format_number;
-use maud::{Markup, html};
+use maud::{Html, html};
 use system_report::{
     api::{Flow, ServiceFlow},
     wording::{UNKNOWN, format_p99, format_rate, name_work},
 };
 
-fn render_known(text: Option<String>) -> Markup {
+fn render_known(text: Option<String>) -> Html {
     html! { @match text { Some(text) => (text), None => span.unknown { (UNKNOWN) } } }
 }
 
-pub fn render_count(count: Option<u64>) -> Markup {
+pub fn render_count(count: Option<u64>) -> Html {
     render_known(count.map(format_number))
 }
 
-pub fn render_rate(per_second: Option<f64>) -> Markup {
+pub fn render_rate(per_second: Option<f64>) -> Html {
     render_known(per_second.map(format_rate))
 }
 
 /// Renders a percentile. A part without work has none.
-pub fn render_p99(seconds: Option<f64>, work_per_second: Option<f64>) -> Markup {
+pub fn render_p99(seconds: Option<f64>, work_per_second: Option<f64>) -> Html {
     render_known(format_p99(seconds, work_per_second))
 }
 
@@ -31,7 +31,7 @@ pub fn find_tone(flow: &Flow, part: &str) -> Option<&'static str> {
 }
 
 /// Renders replicas, rate, errors and p99.
-pub fn render_service_figures(service: &ServiceFlow) -> Markup {
+pub fn render_service_figures(service: &ServiceFlow) -> Html {
     let has_errors = service.errors_per_second.is_some_and(|errors| errors > 0.0);
     html! {
         dl {

@@ -1,6 +1,6 @@
 //! Draws the services in the order in which work passes them, with the queues between them, and lists the stores.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use system_report::{
     api::{Flow, FlowOrigin, ServiceFlow, StoreFlow},
     parts::{DEAD_LETTERS, KUBERNETES, MONGODB, OBJECT_STORAGE, REDIS},
@@ -56,7 +56,7 @@ const CONTEST_STAGES: [Stage; 2] = [
     },
 ];
 
-pub fn render_tasks(flow: &Flow) -> Markup {
+pub fn render_tasks(flow: &Flow) -> Html {
     html! {
         section aria-labelledby="flow-tasks" {
             h2 #flow-tasks { "Tasks" }
@@ -65,7 +65,7 @@ pub fn render_tasks(flow: &Flow) -> Markup {
     }
 }
 
-pub fn render_contests(flow: &Flow, period: Period) -> Markup {
+pub fn render_contests(flow: &Flow, period: Period) -> Html {
     html! {
         section aria-labelledby="flow-contests" {
             h2 #flow-contests { "Contests" }
@@ -78,7 +78,7 @@ pub fn render_contests(flow: &Flow, period: Period) -> Markup {
 }
 
 /// Renders a service, after its queue if it has one.
-fn render_stage(flow: &Flow, stage: &Stage) -> Markup {
+fn render_stage(flow: &Flow, stage: &Stage) -> Html {
     let Some(service) = flow.find_service(stage.service) else {
         return html! {};
     };
@@ -97,7 +97,7 @@ fn render_stage(flow: &Flow, stage: &Stage) -> Markup {
     }
 }
 
-fn render_queue(flow: &Flow, consumer: &ServiceFlow) -> Markup {
+fn render_queue(flow: &Flow, consumer: &ServiceFlow) -> Html {
     let Some(queue) = consumer.queue else {
         return html! {};
     };
@@ -125,7 +125,7 @@ fn find_store_tone(store: &StoreFlow) -> &'static str {
 }
 
 /// Renders the stores, and the dead letters.
-pub fn render_stores(flow: &Flow) -> Markup {
+pub fn render_stores(flow: &Flow) -> Html {
     html! {
         section aria-labelledby="flow-stores" {
             h2 #flow-stores { "Stores" }
@@ -151,7 +151,7 @@ pub fn render_stores(flow: &Flow) -> Markup {
 }
 
 /// Renders each queue, including the groups of ballot queues that the drawing adds up.
-pub fn render_queue_table(flow: &Flow) -> Markup {
+pub fn render_queue_table(flow: &Flow) -> Html {
     html! {
         @if !flow.queues.is_empty() {
             h2 #flow-queues { "Queues" }

@@ -1,7 +1,7 @@
 //! The pages of the manual that findings link to. The program contains them, so that they need no other server during
 //! an outage.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use crate::{
@@ -67,7 +67,7 @@ pub fn find_runbook_path(file: &str) -> Option<String> {
 }
 
 /// Renders a page by its name.
-pub fn render_runbook(name: &str, signed_in: Option<&str>) -> Option<Markup> {
+pub fn render_runbook(name: &str, signed_in: Option<&str>) -> Option<Html> {
     let (_, text) = RUNBOOKS.iter().find(|(known, _)| *known == name)?;
     let content = html! {
         p { a href="/system" { "← System" } }
@@ -84,7 +84,7 @@ pub fn render_runbook(name: &str, signed_in: Option<&str>) -> Option<Markup> {
 }
 
 /// Converts one of our own pages. A link to a page that the program does not contain becomes its text and its file.
-fn convert_markdown(text: &str) -> Markup {
+fn convert_markdown(text: &str) -> Html {
     let mut missing_page = None;
     let events = Parser::new_ext(text, Options::ENABLE_TABLES).filter_map(|event| match event {
         Event::Start(Tag::Link {
@@ -118,5 +118,5 @@ fn convert_markdown(text: &str) -> Markup {
     });
     let mut converted = String::new();
     pulldown_cmark::html::push_html(&mut converted, events);
-    PreEscaped(converted)
+    Html::from_already_escaped(converted)
 }

@@ -1,6 +1,6 @@
 //! The small form of the page `/system`, for the overview.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use system_report::{
     api::{Flow, ServiceFlow},
     parts::PIPELINE_SERVICES,
@@ -14,7 +14,7 @@ use super::{
 use crate::page::chart::render_periods;
 
 /// Renders each pipeline in one line.
-pub fn render_summary(flow: &Flow) -> Markup {
+pub fn render_summary(flow: &Flow) -> Html {
     let (tasks, contests) = PIPELINE_SERVICES.split_at(4);
     html! {
         @if flow.problem.is_some() { p.soft { "No metrics." } }
@@ -31,7 +31,7 @@ pub fn render_summary(flow: &Flow) -> Markup {
 }
 
 /// Renders the chart of the ballots per second, if the flow has a history. Its other periods are on `/system`.
-pub fn render_rate_chart(flow: &Flow) -> Markup {
+pub fn render_rate_chart(flow: &Flow) -> Html {
     html! {
         @if let Some(history) = &flow.history {
             figure.chart #ballot-rates {
@@ -42,7 +42,7 @@ pub fn render_rate_chart(flow: &Flow) -> Markup {
     }
 }
 
-fn render_step(flow: &Flow, service: &ServiceFlow) -> Markup {
+fn render_step(flow: &Flow, service: &ServiceFlow) -> Html {
     html! {
         li class=[find_tone(flow, &service.name)] {
             strong { (service.name) }

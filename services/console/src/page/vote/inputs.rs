@@ -4,7 +4,7 @@ use contests::{
     decimal,
     definition::{BallotField, FieldType, MAX_INTEGER},
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{VoteForm, format_count, problem_text, render_message};
 
@@ -18,7 +18,7 @@ const BY_LOT: &str = " ";
 /// Value that a voter can pick.
 pub(super) struct InputOption {
     pub value: String,
-    pub label: Markup,
+    pub label: Html,
     pub is_chosen: bool,
 }
 
@@ -34,7 +34,7 @@ impl InputOption {
 }
 
 /// Renders a field with its label, its hint and its problems.
-pub(super) fn render_field(form: &VoteForm, field: &BallotField) -> Markup {
+pub(super) fn render_field(form: &VoteForm, field: &BallotField) -> Html {
     if let Some(stars) = list_stars(form, field) {
         return render_options(form, field, &stars, "options stars", &html! {});
     }
@@ -97,8 +97,8 @@ pub(super) fn render_options(
     field: &BallotField,
     options: &[InputOption],
     class: &str,
-    below: &Markup,
-) -> Markup {
+    below: &Html,
+) -> Html {
     let name = field.name.as_str();
     let hint = describe_privacy(form, name);
     let typed = typed_text(form, name);
@@ -136,7 +136,7 @@ pub(super) fn render_options(
 }
 
 /// Renders an input with its label, its hint and its problems.
-pub(super) fn render_labeled(form: &VoteForm, name: &str, hint: &str, input: &Markup) -> Markup {
+pub(super) fn render_labeled(form: &VoteForm, name: &str, hint: &str, input: &Html) -> Html {
     html! {
         div {
             label for={ "f-" (name) } { (form.definition.caption_field(name)) }
@@ -147,7 +147,7 @@ pub(super) fn render_labeled(form: &VoteForm, name: &str, hint: &str, input: &Ma
     }
 }
 
-pub(super) fn render_faults(form: &VoteForm, name: &str) -> Markup {
+pub(super) fn render_faults(form: &VoteForm, name: &str) -> Html {
     html! {
         @if form.faults_of(name).next().is_some() {
             p.bad id={ "e-" (name) } { @for fault in form.faults_of(name) { (render_message(problem_text(fault))) " " } }
@@ -217,7 +217,7 @@ pub(super) fn description_ids(form: &VoteForm, name: &str, hinted: bool) -> Opti
     (!parts.is_empty()).then(|| parts.join(" "))
 }
 
-fn render_input(form: &VoteForm, field: &BallotField, hinted: bool) -> Markup {
+fn render_input(form: &VoteForm, field: &BallotField, hinted: bool) -> Html {
     let name = field.name.as_str();
     let id = format!("f-{name}");
     let typed = form.typed.get(name).map_or("", String::as_str);

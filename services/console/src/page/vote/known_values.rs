@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use contests::definition::{BallotField, FieldType};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     VoteForm,
@@ -28,7 +28,7 @@ fn list_known_values<'a>(form: &'a VoteForm, field: &BallotField) -> Option<&'a 
 }
 
 /// Renders the values, and an input for another one. `None` if there are no values to pick from.
-pub(super) fn render_known_values(form: &VoteForm, field: &BallotField) -> Option<Markup> {
+pub(super) fn render_known_values(form: &VoteForm, field: &BallotField) -> Option<Html> {
     let values = list_known_values(form, field)?;
     let name = field.name.as_str();
     let typed = typed_text(form, &field.name);

@@ -2,7 +2,7 @@
 
 use contests::{ContestKind, Definition, gate::ContestState};
 use document::amounts::choose_form;
-use maud::{Markup, html};
+use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{
@@ -53,7 +53,7 @@ pub struct SentBallot {
 }
 
 /// Renders the page after a ballot was accepted.
-pub fn sent(ballot: &SentBallot, signed_in: Option<&str>) -> Markup {
+pub fn sent(ballot: &SentBallot, signed_in: Option<&str>) -> Html {
     let name = &ballot.definition.name;
     let title = page_title(&ballot.definition);
     let waits = ballot.state == BallotState::Waiting;
@@ -83,7 +83,7 @@ pub fn sent(ballot: &SentBallot, signed_in: Option<&str>) -> Markup {
 }
 
 /// Renders the part of the page that changes while the ballot waits.
-pub fn sent_live(ballot: &SentBallot) -> Markup {
+pub fn sent_live(ballot: &SentBallot) -> Html {
     let (tone, word, rest) = describe_outcome(ballot);
     let contest = &ballot.definition.name;
     html! {

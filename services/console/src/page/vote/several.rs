@@ -1,7 +1,7 @@
 //! Field in which a voter ticks several choices.
 
 use contests::definition::{BallotField, CHOICE_SEPARATOR};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     VoteForm,
@@ -12,7 +12,7 @@ use super::{
 const TICKED: &str = ".ticked";
 
 /// Renders one checkbox per choice. `None` if a ballot has one value in this field.
-pub(super) fn render_several(form: &VoteForm, field: &BallotField) -> Option<Markup> {
+pub(super) fn render_several(form: &VoteForm, field: &BallotField) -> Option<Html> {
     let name = field.name.as_str();
     let values = field.field_type.values();
     let most = field.max_choices?.min(values.len());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{
     super::frame::{Frame, NavigationItem},
@@ -10,7 +10,7 @@ use super::{
 };
 
 /// Renders a form with the typed ballot. The definition of the contest is unknown, so every field is a line of text.
-pub fn unsent(typed: &BTreeMap<String, String>, reason: &str, signed_in: Option<&str>) -> Markup {
+pub fn unsent(typed: &BTreeMap<String, String>, reason: &str, signed_in: Option<&str>) -> Html {
     let content = html! {
         h1 { "Your ballot" }
         p.bad role="alert" { (render_message(reason)) }

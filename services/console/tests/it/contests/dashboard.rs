@@ -117,7 +117,7 @@ async fn a_phone_says_in_its_own_zone_when_the_vote_closes() {
         world: World::new().await,
         token: String::new(),
     };
-    let year = jiff::Zoned::now().year() + 1;
+    let year = jiff::ZonedDateTime::now().year() + 1;
     browser
         .call(
             "Emulation.setTimezoneOverride",

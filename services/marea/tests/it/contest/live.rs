@@ -68,7 +68,7 @@ impl Live {
     /// Like [`Live::run`], with a token unless it is empty.
     pub fn run_as(&self, token: &str, line: &str) -> Ran {
         let mut command = command(&self.up.server);
-        command.envs(Some(("MAREA_TOKEN", token)).filter(|_| !token.is_empty()));
+        command.envs((!token.is_empty()).then_some(("MAREA_TOKEN", token)));
         command
             .current_dir(self.dir.path())
             .args(line.split(' '))

@@ -90,7 +90,7 @@ impl EventWriter {
 
     fn append(&mut self, event: &Event<'_>) {
         self.buffer.clear();
-        postcard::to_io(event, &mut self.buffer).expect("a Vec takes all that is written");
+        postcard::to_extend(event, &mut self.buffer).expect("a Vec takes all that is written");
         // A missing event could cause a wrong result. Without the tracer, the caller runs the command again unobserved.
         self.file
             .write_all_at(&self.buffer, self.length)

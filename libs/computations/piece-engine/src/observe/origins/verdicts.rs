@@ -202,7 +202,7 @@ impl ObservedFiles {
             verdict
                 .changes
                 .extend(findings.into_iter().filter_map(describe).filter(&counts));
-            verdict.current.extend(Some(path).filter(|_| !is_changed));
+            verdict.current.extend((!is_changed).then_some(path));
         }
         verdict.changes.sort_by_key(Staleness::needs_deletion);
         verdict.changes.truncate(MAX_SET_CHANGES);

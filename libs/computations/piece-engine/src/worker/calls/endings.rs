@@ -167,7 +167,7 @@ impl CallRound<'_> {
         let mut records = vec![];
         for position in 0..call.pieces.len() {
             let place = bundle.end();
-            let failure = match self.read_result(Some(first).filter(|_| position == 0), bundle)? {
+            let failure = match self.read_result((position == 0).then_some(first), bundle)? {
                 Ok(failure) => failure,
                 Err(waited) => {
                     bundle.truncate(begin.offset)?;

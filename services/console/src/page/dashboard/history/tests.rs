@@ -34,7 +34,7 @@ fn draw(history: &StandingsHistory, kind: RankingKind) -> String {
         history,
         [1_000, 1_020],
     )
-    .0
+    .into_string()
 }
 
 #[test]

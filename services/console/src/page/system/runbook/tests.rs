@@ -6,7 +6,7 @@ fn no_link_of_a_runbook_leads_nowhere() {
         "Raise the [maximum](replicas-missing.md#fix-it), or [restore](../operation/backup.md).",
     );
     let expected = r#"<p>Raise the <a href="/system/runbooks/replicas-missing">maximum</a>, or restore (docs/operation/backup.md).</p>"#;
-    assert_eq!(converted.0.trim_end(), expected);
+    assert_eq!(converted.into_string().trim_end(), expected);
 }
 
 #[test]

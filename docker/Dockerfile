@@ -7,7 +7,7 @@
 
 ARG RUST=1.100
 ARG DEBIAN=bookworm
-ARG UV=0.13.15
+ARG UV=0.14.1
 
 # A static program, so that it runs in the images of users.
 FROM ghcr.io/astral-sh/uv:${UV} AS uv

@@ -49,7 +49,7 @@ jobs:
       - name: Install missing packages
         run: |
           apt-get update -qq
-          apt-get install -y -qq --no-install-recommends python3-venv npm maven
+          apt-get install -y -qq --no-install-recommends maven
           rustup component add clippy rustfmt
       - name: Download third-party manifests
         run: .github/scripts/corpus
@@ -68,6 +68,10 @@ jobs:
           restore-keys: cargo-${{ runner.arch }}-1.100-
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
+      - name: Install Python and Node
+        run: |
+          micromamba create --yes --quiet --override-channels --channel conda-forge --prefix /opt/languages python=3.15 nodejs=26
+          echo /opt/languages/bin >>"$GITHUB_PATH"
       # In the container, the checkout belongs to another user.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .github/scripts/nest-cgroups

@@ -37,7 +37,7 @@ jobs:
       - name: checkov
         run: |
           python3 -m venv "$RUNNER_TEMP/checkov"
-          "$RUNNER_TEMP/checkov/bin/pip" install --quiet checkov==3.3.30
+          "$RUNNER_TEMP/checkov/bin/pip" install --quiet checkov==3.4.20
           "$RUNNER_TEMP/checkov/bin/checkov" --directory terraform --framework terraform --compact --quiet
 
   # Writes the plan to the summary of the run. Needs the variables that `docs/operation/deploy.md` lists.

@@ -10,7 +10,7 @@ import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 # Seconds without progress after which missing work counts as lost.
 STALL_SECONDS = 30
@@ -20,7 +20,6 @@ VERDICTS = {"counted": "counted", "duplicate": "duplicate", "over_limit": "over 
 OPEN_STATES = ("PENDING", "APPLYING_IN_CLUSTER")
 
 Counts = collections.Counter[str]
-Result = TypeVar("Result")
 
 
 @dataclasses.dataclass
@@ -109,7 +108,7 @@ class Server:
             query["cursor"] = page["next"]
 
 
-def _await_all(read: Callable[[], Result], count_missing: Callable[[Result], int]) -> Result:
+def _await_all[Result](read: Callable[[], Result], count_missing: Callable[[Result], int]) -> Result:
     """Read until nothing is missing, or until that number has not fallen for a while."""
     fewest, deadline = None, 0.0
     while True:
@@ -127,7 +126,7 @@ def _find_own_ballots(server: Server, contest: str, accepted: Accepted) -> Count
     own = set(accepted.requests)
     # A UUID of version 7 begins with the server's time in milliseconds.
     start = int(min(own).replace("-", "")[:12], 16) / 1000 - CLOCK_MARGIN
-    rows = server.read_log(contest, datetime.datetime.fromtimestamp(start, datetime.timezone.utc))
+    rows = server.read_log(contest, datetime.datetime.fromtimestamp(start, datetime.UTC))
     return collections.Counter(row["verdict"] for row in rows if row["id"].partition(".")[0] in own)
 
 

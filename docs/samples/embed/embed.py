@@ -1,5 +1,7 @@
 """Embeds text files with all-MiniLM-L6-v2. Each worker loads the model once.
 
+ONNX Runtime has no build for Python 3.15 yet, so use the version in `.python-version`.
+
     pip install -r requirements.txt
     marea run emb --each texts --call embed.py:embed
 """

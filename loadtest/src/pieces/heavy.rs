@@ -123,9 +123,13 @@ pub async fn measure_calls() -> Result<Vec<Row>> {
 }
 
 /// Runs `pip install` with these arguments in a new environment, and returns the folder with its programs.
-pub(super) async fn install_packages(folder: &Path, arguments: &[&OsStr]) -> Result<PathBuf> {
+pub(super) async fn install_packages(
+    python: &str,
+    folder: &Path,
+    arguments: &[&OsStr],
+) -> Result<PathBuf> {
     let programs = folder.join("environment/bin");
-    let mut create = Command::new("python3");
+    let mut create = Command::new(python);
     create.args(["-m", "venv"]).arg(folder.join("environment"));
     run_peers(vec![create])
         .await
@@ -151,7 +155,9 @@ pub async fn measure_model() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
     let sample = locate("../docs/samples/embed");
+    let version = fs::read_to_string(sample.join(".python-version"))?;
     let programs = install_packages(
+        &format!("python{}", version.trim()),
         folder,
         &["-r".as_ref(), sample.join("requirements.txt").as_ref()],
     )

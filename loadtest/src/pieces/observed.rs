@@ -31,7 +31,7 @@ const MAX_RECOGNITION_SECONDS: f64 = 3.0;
 pub async fn measure_numpy() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
-    let programs = install_packages(folder, &["numpy".as_ref()]).await?;
+    let programs = install_packages("python3", folder, &["numpy".as_ref()]).await?;
     let path = format!("{}:{}", programs.display(), std::env::var("PATH")?);
     let variables = [("PATH", path.as_str()), ("OMP_NUM_THREADS", "1")];
     let script = locate("pieces/matrices.py").display().to_string();
@@ -73,7 +73,7 @@ pub async fn measure_numpy() -> Result<Vec<Row>> {
 pub async fn measure_many_calls() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
-    let programs = install_packages(folder, &LARGE_PACKAGES.map(AsRef::as_ref)).await?;
+    let programs = install_packages("python3", folder, &LARGE_PACKAGES.map(AsRef::as_ref)).await?;
     let environment = programs
         .parent()
         .context("the environment has no folder")?

@@ -109,7 +109,7 @@ async fn answer(stream: TcpStream) -> Result<()> {
 pub async fn measure() -> Result<Vec<Row>> {
     let environment = tempfile::tempdir()?;
     let packages = ["numpy", "joblib", "cloudpickle"].map(AsRef::as_ref);
-    let python = install_packages(environment.path(), &packages)
+    let python = install_packages("python3", environment.path(), &packages)
         .await?
         .join("python3");
     let listener = TcpListener::bind("127.0.0.1:0").await?;

@@ -10,7 +10,7 @@ set -euo pipefail
 [[ ${1:-} != -h && ${1:-} != --help ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0; }
 
 cache=${MAREA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/marea}
-java=21
+java=25
 keycloak=26.7.3
 kafka=4.4.0
 moto=5.2
@@ -174,7 +174,7 @@ install_alertmanager() {
 }
 
 install_programs() {
-  install_conda "$cache/programs" python=3.12 scikit-learn matplotlib-base nodejs=22 imagemagick sqlite pytest ruff
+  install_conda "$cache/programs" python=3.15 scikit-learn matplotlib-base nodejs=26 imagemagick sqlite pytest ruff
 }
 
 install_webhooks() {

@@ -20,12 +20,12 @@ versitygw=v1.8.0
 schemathesis=4.32.5
 mongodb=8.0.23
 rabbitmq=4.1.3
-nodejs=22
+nodejs=26
 # services/console/tests/it/accessibility/axe.rs has the same version.
-axe_core=4.14.1
-go=1.26
+axe_core=4.14.2
+go=1.27
 stack_packages=(nginx=1.29.7 coredns=1.8.4 prometheus=2.34.0 valkey-server=9.0.3 openssl=3)
-uv=0.13.15
+uv=0.14.1
 xxhash=3.5.0
 # May be up to three minor versions older than the API server.
 kubelet=$packaged_kubernetes
@@ -219,7 +219,7 @@ go_static() {
 # Puts a Go from conda-forge on PATH, unless the machine's own is new enough.
 needs_go() {
   local folder=$cache/go-$go
-  has go && go version | grep -E 'go1\.(2[6-9]|[3-9][0-9])' >/dev/null && return
+  has go && go version | grep -E 'go1\.(2[7-9]|[3-9][0-9])' >/dev/null && return
 
   if [[ ! -e $folder/whole ]]; then
     has micromamba || { missing+=("Go $go or newer, or micromamba, to build $*"); return 1; }
@@ -317,8 +317,8 @@ install_etcd() { etcd_fits || install_module etcd go.etcd.io/etcd/server/v3; }
 
 # --- Python ------------------------------------------------------------------------------------
 needs_python() {
-  has python3 && python3 -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 10))' 2>/dev/null && return
-  missing+=("Python 3.10 or newer with venv, for $*")
+  has python3 && python3 -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 15))' 2>/dev/null && return
+  missing+=("Python 3.15 or newer with venv, for $*")
   return 1
 }
 
@@ -384,9 +384,9 @@ install_notebook() {
 # For the test of the benchmarks' peers. .ci/test puts the folder `links` on PATH.
 install_nodejs() {
   local folder=$cache/nodejs
-  { has npm && node --version 2>/dev/null | grep -E '^v[2-9][0-9]\.' >/dev/null; } && return
+  { has npm && node --version 2>/dev/null | grep -E '^v(2[6-9]|[3-9][0-9])\.' >/dev/null; } && return
   [[ -e $folder/links/npm ]] && return
-  has micromamba || { missing+=("Node 20 or newer with npm, or micromamba, which installs them from conda-forge"); return; }
+  has micromamba || { missing+=("Node $nodejs or newer with npm, or micromamba, which installs them from conda-forge"); return; }
   say "installing Node $nodejs"
   create_environment "$folder" "nodejs=$nodejs"
   mkdir "$folder/links"

@@ -114,11 +114,11 @@ pub fn binary(name: &str) -> PathBuf {
         "add `{name}` to `package.metadata.test-programs` in the Cargo.toml of this test"
     );
     let test = std::env::current_exe().expect("a running test knows its file");
-    // The test is target/<profile>/deps/it-1234 or target/<profile>/testkit.
+    // The test is target/<profile>/build/<package>/1234/out/it-1234 or target/<profile>/testkit.
     let built = test
         .ancestors()
         .skip(1)
-        .take(2)
+        .take(5)
         .map(|folder| folder.join(name))
         .find(|path| path.is_file());
     built.unwrap_or_else(|| panic!("the binary `{name}` is not built (run make build)"))

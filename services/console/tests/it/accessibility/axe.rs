@@ -9,7 +9,7 @@ use crate::driver::Browser;
 /// Longer than a page needs to get its content on a busy machine.
 pub const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Version that `libs/testing/testkit/servers/install.sh` installs.
-const VERSION: &str = "4.14.1";
+const VERSION: &str = "4.14.2";
 /// Leaves the requests for updates unanswered, so that no page changes while it is checked.
 const FREEZE_PAGE: &str = "window.fetch = () => new Promise(() => {}); \
     window.EventSource = class extends EventTarget { close() {} };";

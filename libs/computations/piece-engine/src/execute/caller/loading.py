@@ -129,9 +129,10 @@ def create_module(path: str, folder: str) -> types.ModuleType:
         sys.path.append(root)
     module = types.ModuleType(name)
     module.__file__ = path
-    module.__loader__ = SourceFileLoader(name, path)
+    loader = SourceFileLoader(name, path)
+    module.__loader__ = loader  # type: ignore[assignment]  # The protocol has a method that Python 3.15 has removed.
     module.__package__ = package
-    module.__spec__ = ModuleSpec(f"{package}.{name}" if package else name, module.__loader__, origin=path)
+    module.__spec__ = ModuleSpec(f"{package}.{name}" if package else name, loader, origin=path)
     sys.modules.setdefault(name, module)
 
     def find_in_module(attribute: str) -> Any:

@@ -5,6 +5,7 @@
 //! tests, so cargo builds nothing for it. A test in `services/marea/tests/it/layers.rs` keeps it complete.
 
 use marea as _;
+use rqrr as _;
 use testkit as _;
 use testkit_grpc as _;
 use tonic as _;

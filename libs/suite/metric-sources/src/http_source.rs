@@ -222,7 +222,7 @@ fn leads_out(segment: &str) -> bool {
 /// Returns a header value that HTTP clients do not print.
 fn sensitive_value(key: &str, text: &str) -> Result<HeaderValue, SourceError> {
     let invalid = |_| SourceError::setting(key, "contains characters that a header cannot hold");
-    let mut value = HeaderValue::from_str(text).map_err(invalid)?;
+    let mut value = HeaderValue::from_bytes(text.as_bytes()).map_err(invalid)?;
     value.set_sensitive(true);
     Ok(value)
 }
@@ -234,7 +234,7 @@ fn parse_headers(settings: &SourceSettings) -> Result<HeaderMap, SourceError> {
     let parse = |(name, value): (&String, &String)| {
         let header = HeaderName::try_from(name)
             .ok()
-            .zip(HeaderValue::try_from(value).ok());
+            .zip(HeaderValue::from_bytes(value.as_bytes()).ok());
         header.ok_or_else(|| invalid(name))
     };
     headers.iter().map(parse).collect()

@@ -107,6 +107,11 @@ fn settings_that_a_source_cannot_use_are_found_without_a_connection() {
             )),
         ),
         (
+            "type: http, url: 'http://a', headers: {x-team: Zoë}",
+            "json_path: $.jobs",
+            None,
+        ),
+        (
             "type: http, url: 'http://a', headers: {a b: c}",
             "json_path: $.jobs",
             Some("sources.source.headers: `a b` is not a valid header".to_owned()),

@@ -35,7 +35,7 @@ async fn a_vote_is_acknowledged_with_its_id_and_reaches_the_queue(environment: E
     vote_with_id["id"] = json!("mine\"\\1");
     let request = harness
         .post("/contests/bands/ballots", vote_with_id.to_string())
-        .header("x-voter", "Zoë");
+        .header("x-voter", "Zoë".as_bytes());
     let (status, answer) = harness.send(request).await;
     assert_eq!((status, &answer["ids"]), (202, &json!(["mine\"\\1"])));
     assert_eq!(

@@ -92,6 +92,12 @@ jobs:
           persist-credentials: false
           fetch-depth: 0
       - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
+      - name: Install Python
+        run: |
+          micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$RUNNER_TEMP/python" python=3.15
+          echo "$RUNNER_TEMP/python/bin" >>"$GITHUB_PATH"
       - run: .ci/install
 
   # Tests the messaging library on newer brokers. The test kit prefers the `rabbitmq-server` in its cache folder.

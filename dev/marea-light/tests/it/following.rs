@@ -1,6 +1,9 @@
 //! Everything that a command names counts for reuse, also where it is not observed, and nothing else repeats a piece.
 
-use std::{fs, os::unix::fs::PermissionsExt as _};
+use std::{
+    fs,
+    os::unix::fs::{PermissionsExt as _, symlink},
+};
 
 use testkit_base::{
     require_linux,
@@ -113,6 +116,25 @@ fn files_folders_and_programs_of_all_pieces_repeat_everything() {
             0,
         );
     }
+}
+
+#[test]
+fn a_folder_counts_with_the_files_behind_a_link_to_its_parent() {
+    let user = User::new(PROGRAM);
+    user.write("project/code/a", "a\n");
+    user.write("project/settings", "old\n");
+    symlink("..", user.locate("project/code/up")).expect("linked");
+
+    let run = || {
+        ok(run_text(
+            &user,
+            "--no-observe",
+            "grep -Rhs . project/code; : {}",
+        ))
+    };
+    assert!(run().contains("old"));
+    user.write("project/settings", "new\n");
+    assert!(run().contains("new"));
 }
 
 #[test]

@@ -383,9 +383,8 @@ install_notebook() {
 # --- Node ---------------------------------------------------------------------------------------
 # For the test of the benchmarks' peers. .ci/test puts the folder `links` on PATH.
 install_nodejs() {
-  local folder=$cache/nodejs
+  local folder=$cache/nodejs PATH=$cache/nodejs/links:$PATH
   { has npm && node --version 2>/dev/null | grep -E '^v(2[6-9]|[3-9][0-9])\.' >/dev/null; } && return
-  [[ -e $folder/links/npm ]] && return
   has micromamba || { missing+=("Node $nodejs or newer with npm, or micromamba, which installs them from conda-forge"); return; }
   say "installing Node $nodejs"
   create_environment "$folder" "nodejs=$nodejs"

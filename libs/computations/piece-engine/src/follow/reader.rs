@@ -339,17 +339,28 @@ impl<'r> PathReader<'r> {
         let entries = WalkDir::new(folder)
             .follow_links(true)
             .into_iter()
-            .filter_entry(is_wanted)
-            .flatten();
+            .filter_entry(is_wanted);
+
+        let mut links_up = vec![];
         for (count, entry) in (files.len()..).zip(entries) {
             if count > MAX_ENTRIES {
                 return false;
             }
-            if entry.file_type().is_file() && !self.own.is_redirected_path(entry.path()) {
-                files.push(entry.into_path());
+            match entry {
+                Ok(entry) => {
+                    if entry.file_type().is_file() && !self.own.is_redirected_path(entry.path()) {
+                        files.push(entry.into_path());
+                    }
+                }
+                // walkdir takes such a link for a loop, although it leads to further files.
+                Err(error) => {
+                    if let Some(link) = error.path().filter(|link| is_above(link, folder)) {
+                        links_up.push(link.to_owned());
+                    }
+                }
             }
         }
-        true
+        links_up.iter().all(|link| self.add_files(link, files))
     }
 
     fn list_matches(&self, pattern: &RawText) -> Option<Vec<PathBuf>> {
@@ -378,4 +389,12 @@ impl<'r> PathReader<'r> {
             ),
         );
     }
+}
+
+/// Returns true if a path leads to another folder that contains `folder`.
+fn is_above(path: &Path, folder: &Path) -> bool {
+    let (Ok(path), Ok(folder)) = (fs::canonicalize(path), fs::canonicalize(folder)) else {
+        return false;
+    };
+    folder != path && folder.starts_with(path)
 }

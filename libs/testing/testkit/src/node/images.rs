@@ -269,7 +269,7 @@ impl Node {
     }
 }
 
-/// Returns the shared libraries of programs.
+/// Returns the shared libraries of programs, and the loader's index, which finds those outside the usual folders.
 fn list_libraries(programs: &[PathBuf]) -> Vec<String> {
     // Fails for a static program, which has none.
     let listed = Command::new("ldd")
@@ -283,6 +283,7 @@ fn list_libraries(programs: &[PathBuf]) -> Vec<String> {
         .filter(|word| word.starts_with('/') && !word.ends_with(':'))
         .map(str::to_owned)
         .collect();
+    paths.push("/etc/ld.so.cache".to_owned());
     paths.sort();
     paths.dedup();
     paths

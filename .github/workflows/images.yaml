@@ -86,7 +86,7 @@ jobs:
       # The format is that of the commit that was built, not that of a later one.
       - run: |
           git fetch --depth 1 origin "$GITHUB_SHA"
-          format=$(git show "$GITHUB_SHA:k8s/base/format.patch.yaml" | grep -Po -m 1 'marea.dev/format: "\K[0-9]+')
+          format=$(grep -Po -m 1 'marea.dev/format: "\K[0-9]+' < <(git show "$GITHUB_SHA:k8s/base/format.patch.yaml"))
           .github/scripts/set-images dev "$REGISTRY" "$TAG" "$format"
       - name: Commit
         run: |

@@ -174,7 +174,8 @@ install_alertmanager() {
 }
 
 install_programs() {
-  install_conda "$cache/programs" python=3.15 scikit-learn matplotlib-base nodejs=26 imagemagick sqlite pytest ruff
+  # conda-forge has no matplotlib for Python 3.15 yet.
+  install_conda "$cache/programs" python=3.14 scikit-learn matplotlib-base nodejs=26 imagemagick sqlite pytest ruff
 }
 
 install_webhooks() {

@@ -131,8 +131,8 @@ async fn push_three_times(user: &User<'_>, helm: &Path) {
     ));
     assert_eq!(
         migrations.lines().count(),
-        3,
-        "expected one migration for each version"
+        4,
+        "expected one migration for each commit, and none for the repair"
     );
     assert_history(user, &commits).await;
     let answers = requests.await.expect("the client does not panic");

@@ -1,13 +1,16 @@
 //! Options of the commands.
 
+mod cast;
 mod contest;
+mod init;
 mod organizer;
 
+pub use cast::{CastOptions, ReadingOptions, RowSelection};
 pub use contest::{
-    BallotLogOptions, BallotOptions, CastOptions, ContestCommand, ExportOptions, FileFormat,
-    GateOptions, GenerateOptions, InitOptions, KindName, RankingOptions, ReadingOptions,
-    RowSelection, StandingsOptions, parse_pair,
+    BallotLogOptions, BallotOptions, ContestCommand, ExportOptions, FileFormat, GateOptions,
+    GenerateOptions, StandingsOptions, parse_pair,
 };
+pub use init::{InitOptions, KindName, RankingOptions};
 pub use organizer::{
     AcceptLossOptions, ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions,
     CreateContestOptions, RenameOptions, RevealOptions, StrikeOptions,

@@ -4,16 +4,15 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 use cli_base::{
-    options::{CsvOutput, parse_encoding, parse_limit, parse_number},
+    options::{CsvOutput, parse_limit, parse_number},
     time::parse_time,
 };
 use contests::Round;
-use encoding_rs::Encoding;
 use jiff::Timestamp;
 
 use super::{
     AcceptLossOptions, ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions,
-    CreateContestOptions, RenameOptions, RevealOptions, StrikeOptions,
+    CreateContestOptions, InitOptions, RenameOptions, RevealOptions, StrikeOptions,
 };
 
 /// Default of `--top`.
@@ -161,65 +160,6 @@ pub enum ContestCommand {
         #[arg(long, short)]
         yes: bool,
     },
-}
-
-/// Options of `contest init`.
-#[derive(Debug, Args)]
-pub struct InitOptions {
-    /// Name of the contest.
-    pub name: String,
-    /// Kind of ballots.
-    #[arg(long, value_enum, default_value_t)]
-    pub kind: KindName,
-    /// Print the file instead of writing it.
-    #[arg(long)]
-    pub print: bool,
-    /// Write a contest that accepts the ballots in this file, with room for later values. Takes any file that `cast`
-    /// reads, and prints the first rows of its ranking.
-    #[arg(long, value_name = "FILE")]
-    pub from: Option<PathBuf>,
-    /// How to read the file of `--from`.
-    #[command(flatten)]
-    pub reading: ReadingOptions,
-    /// How to rank the ballots of `--from`.
-    #[command(flatten)]
-    pub ranking: RankingOptions,
-}
-
-/// Options that choose the ranking of a new contest.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
-pub struct RankingOptions {
-    /// Rank the values of this column. Repeat it for combinations of up to 4 columns.
-    #[arg(long, value_name = "COLUMN", requires = "from")]
-    pub by: Vec<String>,
-    /// Rank by the sum of this column. Without a value to rank by, votes are counted, and for `--kind scores` the
-    /// column that looks like the score is chosen.
-    #[arg(long, value_name = "COLUMN", requires = "from", conflicts_with_all = ["average", "best"])]
-    pub sum: Option<String>,
-    /// Rank by the average of this column.
-    #[arg(
-        long,
-        value_name = "COLUMN",
-        requires = "from",
-        conflicts_with = "best"
-    )]
-    pub average: Option<String>,
-    /// Rank by the best value of this column: the highest number, but the lowest time or place.
-    #[arg(long, value_name = "COLUMN", requires = "from")]
-    pub best: Option<String>,
-    /// The lowest value wins.
-    #[arg(long, requires = "from")]
-    pub lowest: bool,
-}
-
-/// Kind of ballots that a contest takes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-pub enum KindName {
-    /// Votes, cast by voters.
-    #[default]
-    Votes,
-    /// Scores, given by judges.
-    Scores,
 }
 
 /// Options of `contest generate`.
@@ -376,57 +316,6 @@ pub struct BallotOptions {
     /// Id of the ballot; sent again under the same id, it counts once [default: a new id].
     #[arg(long)]
     pub id: Option<String>,
-}
-
-/// Options of `cast`.
-#[derive(Debug, Args)]
-pub struct CastOptions {
-    /// File of ballots: .ndjson, .csv or .xlsx (with a header row), or .json (an array).
-    pub file: PathBuf,
-    /// Name of the contest [default: the file's name up to its first dot].
-    #[arg(long)]
-    pub contest: Option<String>,
-    /// How to read the file.
-    #[command(flatten)]
-    pub reading: ReadingOptions,
-    /// Rows to cast if the file was cast before and has changed since.
-    #[arg(long, value_enum, value_name = "WHICH")]
-    pub rows: Option<RowSelection>,
-    /// Write refused rows to this new file, to be corrected and cast.
-    #[arg(long, value_name = "FILE")]
-    pub rejected: Option<PathBuf>,
-    /// Use the numbers in a column `ID` as ids even if the contest has ballots with them; those rows do not count again.
-    #[arg(long)]
-    pub keep_ids: bool,
-    /// Send nothing: print the valid ballots as NDJSON, with the names and values of the contest.
-    #[arg(long, conflicts_with_all = ["rows", "rejected", "keep_ids"])]
-    pub print: bool,
-}
-
-/// Options for reading a file of ballots.
-#[derive(Debug, Default, PartialEq, Eq, Args)]
-pub struct ReadingOptions {
-    /// Format of the file [default: by its extension].
-    #[arg(long, value_enum)]
-    pub format: Option<FileFormat>,
-    /// Sheet of an .xlsx workbook, which may have up to 64 MiB [default: the first visible one].
-    #[arg(long, value_name = "NAME")]
-    pub sheet: Option<String>,
-    /// Encoding of the file, for example windows-1252 [default: from the byte-order mark, or UTF-8].
-    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
-    pub encoding: Option<&'static Encoding>,
-    /// Skip a column, or a key of JSON objects, that is no field of the contest; may be repeated.
-    #[arg(long = "ignore-column", value_name = "NAME")]
-    pub ignored_columns: Vec<String>,
-}
-
-/// Rows of a file of ballots.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum RowSelection {
-    /// Only rows that were not accepted in an earlier cast of this file.
-    New,
-    /// Every row. If the file has changed, rows that were cast before count again.
-    All,
 }
 
 /// Parses `FIELD=VALUE`.

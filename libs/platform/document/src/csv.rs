@@ -195,21 +195,36 @@ pub fn csv_line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
     cells.into_iter().map(quoted).collect::<Vec<_>>().join(",")
 }
 
-/// Returns true if a spreadsheet may run this text as a formula.
+/// Returns true if a spreadsheet may run this text as a formula, at least once its leading apostrophes are removed.
 fn looks_like_formula(text: &str) -> bool {
-    text.trim_start()
+    text.trim_start_matches('\'')
+        .trim_start()
         .starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
 }
 
 /// Puts an apostrophe before a text that a spreadsheet may run as a formula. Also after a semicolon, at which
-/// spreadsheets in many languages begin another cell.
+/// spreadsheets in many languages begin another cell. [`unescape_formula`] returns the original.
 pub fn escape_formula(text: &str) -> Cow<'_, str> {
+    edit_formulas(text, |part| format!("'{part}"))
+}
+
+/// Removes the apostrophes that [`escape_formula`] has added.
+pub fn unescape_formula(text: &str) -> Cow<'_, str> {
+    if !text.contains('\'') {
+        return text.into();
+    }
+    edit_formulas(text, |part| {
+        part.strip_prefix('\'').unwrap_or(part).to_owned()
+    })
+}
+
+fn edit_formulas(text: &str, edit: fn(&str) -> String) -> Cow<'_, str> {
     if !text.split(';').any(looks_like_formula) {
         return text.into();
     }
     let parts = text.split(';').map(|part| {
         if looks_like_formula(part) {
-            format!("'{part}")
+            edit(part)
         } else {
             part.to_owned()
         }

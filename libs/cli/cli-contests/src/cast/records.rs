@@ -1,6 +1,7 @@
 //! Reads the ballots of a file one by one.
 
 use std::{
+    borrow::Cow,
     fmt,
     io::{self, BufRead, BufReader, Read as _},
 };
@@ -11,7 +12,7 @@ use contests::{
     definition::{COMMON_FIELDS, FieldType},
     export::ExportedRow,
 };
-use document::csv::{read_row, remove_byte_order_mark, split_cells};
+use document::csv::{read_row, remove_byte_order_mark, split_cells, unescape_formula};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Value, value::RawValue};
 
@@ -362,6 +363,9 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
         .enumerate()
         .filter(|(_, cell)| !cell.is_empty())
     {
+        if let Cow::Owned(original) = unescape_formula(&cell) {
+            cell = original;
+        }
         if let Some(&Some(separator)) = heading.separators.get(at)
             && parse_grouped(cell.trim(), separator).is_some()
         {

@@ -10,7 +10,7 @@ use std::{
 use calamine::{DataRef, ExcelDateTime, Reader as _, SheetType, SheetVisible, Xlsx, XlsxError};
 use cli_base::{failure::Failure, report, ui::escape_controls};
 use contests::spelling::join_lines;
-use document::csv::csv_line;
+use document::csv::{csv_line, escape_formula};
 
 use super::{text::TextFile, unreadable};
 use crate::options::ReadingOptions;
@@ -166,7 +166,8 @@ fn convert_sheet(workbook: &mut Workbook, sheet: &str, path: &Path) -> Result<St
 
 /// Returns the value of a cell on one line. For a formula, that is the result which the spreadsheet saved.
 fn format_cell(value: &DataRef<'_>) -> String {
-    let format_text = |text: &str| join_lines(text.trim().into()).into_owned();
+    // Refused rows are saved as they are here, and reading a table removes the escapes.
+    let format_text = |text: &str| escape_formula(&join_lines(text.trim().into())).into_owned();
     match value {
         DataRef::Empty => String::new(),
         DataRef::Int(number) => number.to_string(),

@@ -83,3 +83,21 @@ fn an_open_quote_is_noticed_and_does_not_read_a_large_file_into_memory() {
         long.text.len()
     );
 }
+
+#[test]
+fn an_escaped_text_is_no_formula_and_is_read_back_unchanged() {
+    let mut texts = vec![String::new()];
+    for _ in 0..5 {
+        texts = texts
+            .iter()
+            .flat_map(|text| "'=-; a".chars().map(move |next| format!("{text}{next}")))
+            .collect();
+        for text in &texts {
+            let escaped = escape_formula(text);
+            let mut cells = escaped.split(';').map(str::trim_start);
+            assert!(!cells.any(|cell| cell.starts_with(['=', '-'])), "{escaped}");
+            assert_eq!(unescape_formula(&escaped), *text);
+        }
+    }
+    assert_eq!(escape_formula("'tis 1-0"), "'tis 1-0");
+}

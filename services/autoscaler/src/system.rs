@@ -89,7 +89,7 @@ async fn show_flow(
 
 /// Show how many ballots wait to be counted
 ///
-/// Covers all contests, and needs the same permission as their standings.
+/// Has only sums over all contests, and names none. Needs the scope `read`, `contests` or `admin`.
 #[utoipa::path(
     get, path = "/system/ballots", tag = "contests", operation_id = "system_ballots",
     responses(

@@ -135,6 +135,11 @@ impl VoterForgetter {
                     forgotten.logged += forgotten.by_hidden_text;
                 }
 
+                if forgotten.logged > 0 {
+                    let records = self.context.contest_records().in_edition(edition);
+                    records.delete_casts(name).await?;
+                }
+
                 self.update_audit_log(name, pending, forgotten.logged)
                     .await?;
                 forgotten.erased_fields = voter.erased_fields.into_iter().collect();

@@ -1,9 +1,11 @@
 //! HTTP routes.
 
+mod access;
 pub mod admin;
 pub mod audience;
 pub mod contests;
 pub mod deletion;
+pub mod file_casts;
 pub mod log;
 pub mod organizers;
 pub mod orphans;
@@ -50,13 +52,21 @@ pub struct RoundQuery {
     round: Option<Round>,
 }
 
-/// Returns a contest in one of its rounds, by default the current one, or status 404.
+/// Reads a contest, and selects a round.
 async fn find_round(
     definitions: &DefinitionCache,
     name: &str,
     round: Option<Round>,
 ) -> Result<CurrentContest, HttpError> {
-    let contest = find_contest(definitions, name).await?;
+    select_round(find_contest(definitions, name).await?, round)
+}
+
+/// Returns a contest in one of its rounds, by default the current one, or status 404.
+fn select_round(
+    contest: CurrentContest,
+    round: Option<Round>,
+) -> Result<CurrentContest, HttpError> {
+    let name = contest.definition.name.clone();
     let current = contest.gate.round;
     let selected = contest.select_round(round.unwrap_or(current));
     selected.ok_or_else(|| {

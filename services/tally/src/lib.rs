@@ -152,6 +152,7 @@ struct ServiceParts {
     forgetter: Arc<VoterForgetter>,
     verifier: ContestVerifier,
     verdicts: VerdictReader,
+    hidden_reads: http::log::HiddenReads,
     auditor: Arc<Auditor>,
     regular_audits: RegularAudits,
     standings: Arc<StandingsReader>,
@@ -213,6 +214,7 @@ impl TallyService {
 
         Self(Arc::new(ServiceParts {
             context: context.clone(),
+            hidden_reads: http::log::HiddenReads::default(),
             report_publisher: ReportPublisher {
                 ballots: ballots.clone(),
                 bus: bus.clone(),
@@ -413,6 +415,10 @@ pub fn routes(tally: &TallyService) -> OpenApiRouter {
         .routes(routes!(http::contests::show_contest))
         .routes(routes!(http::standings::show_standings))
         .routes(routes!(http::log::list_ballots))
+        .routes(routes!(
+            http::file_casts::list_casts,
+            http::file_casts::put_cast
+        ))
         .routes(routes!(http::contests::audit_contest))
         .routes(routes!(http::organizers::show_jury))
         .routes(routes!(http::strikes::show_strike_state))

@@ -1,9 +1,11 @@
 //! `cast`: sends a file of ballots. A ballot without an id gets one from a digest of the file's bytes and its position
-//! in the file, so that it counts once however often it is sent. A journal next to the file lists the accepted rows.
+//! in the file, so that it counts once however often it is sent. A journal next to the file lists the accepted rows,
+//! and the server recognizes the file without it.
 
 mod changed;
 pub(crate) mod columns;
 mod content;
+mod earlier_casts;
 pub(crate) mod exported;
 mod heading;
 mod journal;
@@ -42,6 +44,7 @@ use crate::{
     requests::{check_answer, find_similar_contest, read_contest},
 };
 use columns::ExpectedColumns;
+use earlier_casts::CastRecorder;
 use journal::{Journal, PreviousCast};
 pub(crate) use print::check_ballots;
 use records::Records;
@@ -51,6 +54,20 @@ use send::BallotSender;
 
 /// The fields of a ballot.
 pub(crate) type Fields = Map<String, Value>;
+
+/// A file of ballots, and how to read it.
+#[derive(Clone, Copy)]
+struct BallotFile<'a> {
+    file: &'a TextFile,
+    format: FileFormat,
+    expected: &'a ExpectedColumns<'a>,
+}
+
+impl BallotFile<'_> {
+    fn open(self) -> Result<Records, Failure> {
+        Records::open(self.file, self.format, self.expected)
+    }
+}
 
 /// The result of a cast.
 #[derive(Default)]
@@ -136,12 +153,20 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     {
         numbers.refuse_used_ids(client, &name, &file).await?;
     }
-    begin_cast(&mut journal, &file, format, &expected, options)?;
     voter_case::warn_about_letter_case(&file, format, &expected)?;
     rounding::report_rounding(&file, format, &expected)?;
+
     let retrying = client.clone().retry_for(RETRY_TIME);
+    let source = BallotFile {
+        file: &file,
+        format,
+        expected: &expected,
+    };
+    let mut recorder = CastRecorder::new(&retrying, source)?;
+    begin_cast(&retrying, &mut journal, &mut recorder, source, options).await?;
+
     let mut casting = BallotSender::new(
-        retrying,
+        retrying.clone(),
         &name,
         contest.clone(),
         &file,
@@ -149,7 +174,12 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
         journal,
         refused,
     )?;
-    casting.cast_all(records).await?;
+    let sent = casting.cast_all(records).await;
+    recorder
+        .record_end(casting.count_accepted(sent.is_ok())?)
+        .await;
+    sent?;
+
     check_installation(client, &name, &installation, &log).await?;
     let summary = casting.finish()?;
     if summary.is_empty() {
@@ -227,51 +257,56 @@ pub(crate) fn empty_file(path: &Path, format: FileFormat) -> Failure {
     Failure::usage(format!("{} holds no ballots{heading}", path.display()))
 }
 
-/// Begins a cast, or resumes the last one if the file and the selected rows are the same.
-fn begin_cast(
+/// Begins a cast, or resumes the last one if the file and the selected rows are the same. Fails before any row can count
+/// twice.
+async fn begin_cast(
+    client: &Client,
     journal: &mut Journal,
-    file: &TextFile,
-    format: FileFormat,
-    expected: &ExpectedColumns<'_>,
+    recorder: &mut CastRecorder<'_>,
+    source: BallotFile<'_>,
     options: &CastOptions,
 ) -> CommandResult {
-    match journal.compare_with_last_cast(file)? {
-        PreviousCast::SameText if journal.cast.can_resume(options.rows) => {
-            journal.resume(file, options.rows, options.rejected.is_some())
-        }
-        PreviousCast::Nothing => {
-            let accepted = journal.count_accepted_elsewhere(file)?;
-            if accepted > 0 {
-                let ballots = format_phrase(
-                    accepted,
-                    "ballot of this file was",
-                    "ballots of this file were",
-                );
-                report!(
-                    "note: starting from the first row: {ballots} cast before, on another server, or on \
-                     this one before its data was deleted (installation ids differ)"
-                );
-            }
-            if options.rows == Some(RowSelection::New) {
-                report!(
-                    "note: no earlier cast of {} is known here: every row is new",
-                    options.file.display()
-                );
-            }
-            journal.begin(file, options.rows.unwrap_or(RowSelection::All))
-        }
-        PreviousCast::SameText | PreviousCast::OtherText => {
-            let records = Records::open(file, format, expected)?;
-            let rows = changed::choose_rows(
-                file.path(),
-                records,
-                expected.contest,
-                journal,
-                options.rows,
-            )?;
-            journal.begin(file, rows)
-        }
+    let BallotFile { file, expected, .. } = source;
+    let previous = journal.compare_with_last_cast(file)?;
+    if previous == PreviousCast::SameText && journal.cast.can_resume(options.rows) {
+        recorder
+            .record_start(journal, previous, options.rows)
+            .await?;
+        return journal.resume(file, options.rows, options.rejected.is_some());
     }
+
+    let rows = if previous == PreviousCast::Nothing {
+        let accepted = journal.count_accepted_elsewhere(file)?;
+        if accepted > 0 {
+            let ballots = format_phrase(
+                accepted,
+                "ballot of this file was",
+                "ballots of this file were",
+            );
+            report!(
+                "note: starting from the first row: {ballots} cast before, on another server, or on \
+                 this one before its data was deleted (installation ids differ)"
+            );
+        }
+        options.rows.unwrap_or(RowSelection::All)
+    } else {
+        let rows = changed::choose_rows(
+            file.path(),
+            source.open()?,
+            expected.contest,
+            journal,
+            options.rows,
+        )?;
+        if rows == RowSelection::New {
+            changed::refuse_corrected_rows(client, source, journal).await?;
+        }
+        rows
+    };
+
+    let digest = recorder
+        .record_start(journal, previous, options.rows)
+        .await?;
+    journal.begin(file, &digest, rows)
 }
 
 fn print_summary(contest: &str, summary: &Summary, ui: &mut Ui) -> CommandResult {

@@ -7,8 +7,8 @@ mod organizer;
 
 pub use cast::{CastOptions, ReadingOptions, RowSelection};
 pub use contest::{
-    BallotLogOptions, BallotOptions, ContestCommand, ExportOptions, FileFormat, GateOptions,
-    GenerateOptions, StandingsOptions, parse_pair,
+    BallotLogOptions, BallotOptions, ContestCommand, ExportOptions, FileFormat, FormulaOptions,
+    GateOptions, GenerateOptions, StandingsOptions, parse_pair,
 };
 pub use init::{InitOptions, KindName, RankingOptions};
 pub use organizer::{

@@ -179,7 +179,9 @@ impl Screen<'_> {
                 (ContestState::Closed, None) if hidden => h2 { (texts.closed) },
                 // Ballots from just before the close may still change the winner.
                 (ContestState::Closed, _) if !self.standings.r#final => h2 { (texts.closed) ". " (texts.waiting) },
-                (ContestState::Closed, None) => h2 { (texts.no_votes) },
+                (ContestState::Closed, None) if self.standings.totals.received() + self.standings.lost == 0 => h2 { (texts.no_votes) },
+                // Ballots may be struck, be for removed choices, or be too few for a place.
+                (ContestState::Closed, None) => h2 { (texts.no_winner) },
                 (ContestState::Closed, Some(_)) => {
                     (render_names("winner", if names.len() == 1 { &texts.winner } else { &texts.tie }, &names))
                 },

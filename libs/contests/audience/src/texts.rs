@@ -34,7 +34,7 @@ texts! {
     language decimal_mark vote pick_one pick_several number_range optional stars score name code check_answer wrong_code
     needs_cookie too_many not_sent preview received received_detail waiting waiting_detail counted counted_detail
     already_voted already_voted_detail rate_another see_standings upcoming closed unknown unavailable scan needs_code
-    ballots time_left starts_in hidden_until_close hidden winner tie no_votes more_rows offline local_address
+    ballots time_left starts_in hidden_until_close hidden winner tie no_votes no_winner more_rows offline local_address
     pick_to_rate decimal_range voted_before_detail voted_here rated restarted restarted_detail replaced replaced_detail
     full full_detail next save saved sheet_hint unscored open_sheet sheet_needs_cookie sheet_unavailable other_judge
     other_code not_saved keep_score scores one_score score_count place reveal_follows unsaved unsaved_instead

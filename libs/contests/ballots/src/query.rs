@@ -1,7 +1,7 @@
 //! Queries of the ballot log.
 
 use contests::{
-    BallotVerdict, Batch, FieldValue, batch::DecodedBallot, definition::ExpectedValue,
+    BallotVerdict, Batch, FieldValue, batch::DecodedBallot, definition::FieldFilter,
     spelling::is_same_text,
 };
 use jiff::Timestamp;
@@ -16,7 +16,7 @@ const INVALID_CURSOR_MESSAGE: &str = "the cursor is not from a page of this log"
 #[derive(Debug, Clone, Default)]
 pub struct LogQuery {
     /// Required values of fields.
-    pub fields: Vec<(String, ExpectedValue)>,
+    pub fields: Vec<FieldFilter>,
     /// Id of the ballot.
     pub id: Option<String>,
     /// Name of the voter.
@@ -62,6 +62,12 @@ pub struct LoggedBallot {
 }
 
 impl LoggedBallot {
+    /// Returns true if the ballot's value of a field passes a filter.
+    pub(crate) fn passes(&self, filter: &FieldFilter) -> bool {
+        let found = self.values.iter().find(|(name, _)| name == filter.name());
+        filter.matches(found.map_or(&FieldValue::Missing, |(_, value)| value))
+    }
+
     /// Builds the row of one ballot.
     pub(crate) fn from_batch(
         batch: &Batch<'_>,
@@ -92,14 +98,6 @@ fn to_owned_value(value: &FieldValue<'_>) -> FieldValue<'static> {
     }
 }
 
-fn is_expected(wanted: &ExpectedValue, value: &FieldValue<'_>) -> bool {
-    match (wanted, value) {
-        (ExpectedValue::Text(wanted), FieldValue::Text(text)) => is_same_text(wanted, text),
-        (ExpectedValue::Integer(wanted), FieldValue::Integer(number)) => wanted == number,
-        _ => false,
-    }
-}
-
 impl LogQuery {
     /// Returns true if a ballot passes the filter, ignoring its time.
     pub(crate) fn matches(
@@ -108,11 +106,10 @@ impl LogQuery {
         ballot: &DecodedBallot<'_>,
         verdict: BallotVerdict,
     ) -> bool {
-        let has_value = |(name, wanted): &(String, ExpectedValue)| {
+        let has_value = |filter: &FieldFilter| {
             let mut values = batch.header.fields.iter().zip(batch.values(ballot));
-            values
-                .find(|(field, _)| field.name == *name)
-                .is_some_and(|(_, value)| is_expected(wanted, value))
+            let found = values.find(|(field, _)| field.name == filter.name());
+            filter.matches(found.map_or(&FieldValue::Missing, |(_, value)| value))
         };
         self.counted
             .is_none_or(|counted| counted == (verdict == BallotVerdict::Counted))

@@ -7,7 +7,7 @@ use contests::Round;
 use serde::{Deserialize, Serialize};
 use task_model::TenantName;
 
-use crate::{ContestRecords, accepted::ACCEPTED, contest::CONTESTS};
+use crate::{ContestRecords, accepted::ACCEPTED, contest::CONTESTS, file_casts::CASTS};
 
 const FORGETTING: &str = "_forgetting/";
 
@@ -35,7 +35,7 @@ impl ContestRecords {
     /// Returns the stored names of all contests that have any record.
     pub async fn list_stored_names(&self) -> Result<BTreeSet<String>, Error> {
         let mut names = BTreeSet::new();
-        for prefix in [CONTESTS, ACCEPTED, FORGETTING] {
+        for prefix in [CONTESTS, ACCEPTED, CASTS, FORGETTING] {
             let entries = self.blobs.list(prefix, None, usize::MAX).await?;
             names.extend(
                 entries
@@ -50,7 +50,7 @@ impl ContestRecords {
     /// Deletes all records of a deleted contest.
     pub async fn erase_contest(&self, name: &str) -> Result<(), Error> {
         let stored_name = self.qualify(name)?;
-        for prefix in [FORGETTING, ACCEPTED, CONTESTS] {
+        for prefix in [FORGETTING, CASTS, ACCEPTED, CONTESTS] {
             self.blobs
                 .delete_folder(&format!("{prefix}{stored_name}/"))
                 .await?;

@@ -38,11 +38,14 @@ pub struct LogPage<B = BallotRow> {
 /// A logged ballot, without fields that the contest hides or no longer has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 pub struct BallotRow {
-    /// Id of the ballot.
-    pub id: String,
-    /// Time at which it was cast.
-    #[schema(value_type = String, format = DateTime)]
-    pub time: Timestamp,
+    /// Id of the ballot; absent in a secret vote.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub id: Option<String>,
+    /// Time at which it was cast; absent in a secret vote.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, format = DateTime, nullable = false)]
+    pub time: Option<Timestamp>,
     /// `counted`, `over_limit`, `replaced` or `struck`; for an organizer's entry, `strike` or `restore`.
     pub verdict: &'static str,
     /// Voter.
@@ -56,7 +59,7 @@ pub struct BallotRow {
     /// Fields whose typed text the organizer has removed; absent if there are none. `fields` lacks them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed: Vec<String>,
-    /// Values by field.
+    /// Values by field. Empty for a struck ballot of a hidden voter.
     #[schema(value_type = Object)]
     pub fields: BTreeMap<String, serde_json::Value>,
 }

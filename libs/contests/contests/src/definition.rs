@@ -21,7 +21,9 @@ mod captions;
 mod choices;
 mod names;
 mod parse;
+mod privacy;
 mod revision;
+mod search;
 #[cfg(test)]
 mod tests;
 mod typed_texts;
@@ -30,6 +32,7 @@ pub use audience::{Audience, DEFAULT_PER_ADDRESS, Visibility, VoterProof};
 pub use choices::CHOICE_SEPARATOR;
 pub use names::{COMMON_FIELDS, FieldLabel, find_label};
 pub use revision::{ContestRevision, InvalidRevision};
+pub use search::FieldFilter;
 pub use typed_texts::MAX_EDITED_TEXTS;
 use typed_texts::TypedTexts;
 
@@ -124,12 +127,14 @@ pub struct Definition {
     pub voters: VoterRules,
     /// Period in which ballots are accepted, unless the gate overrides it.
     pub open: OpenPeriod,
-    /// Names that the public log hides: fields or `voter`.
+    /// Names that log and rankings hide: fields or `voter`.
     pub hidden: Vec<String>,
     /// Time that ballots stay in the log after they were cast; `None` keeps them.
     pub retention: Option<Duration>,
     /// True if casting needs a bearer token with scope `ballots`.
     pub tokens: bool,
+    /// Tenants that may read the contest besides its owner, sorted.
+    pub readers: Vec<String>,
     /// Set if the contest has a public page.
     pub audience: Option<Audience>,
     /// `access.per_address` as in the file; see [`Definition::address_limit`].
@@ -519,16 +524,6 @@ impl Definition {
                 .map_or(1, BallotField::count_possible_values)
         };
         tally.by.iter().map(possible).fold(1, u64::saturating_mul) > tally.max_keys as u64
-    }
-
-    /// Returns true if the public log hides this field or `voter`.
-    pub fn is_hidden(&self, name: &str) -> bool {
-        self.hidden.iter().any(|hidden| hidden == name) || (name == "voter" && self.is_secret())
-    }
-
-    /// Returns true if the contest has this field and the public log shows it.
-    pub fn shows_field(&self, name: &str) -> bool {
-        self.field_position(name).is_some() && !self.is_hidden(name)
     }
 
     /// Returns true if the contest draws a field, which needs a draw key.

@@ -1,7 +1,5 @@
 //! Rankings and ballots as CSV.
 
-use std::{collections::BTreeMap, iter};
-
 use document::csv::{csv_line, escape_formula};
 use serde_json::{Map, Value};
 
@@ -17,48 +15,47 @@ mod tests;
 pub use replay::{CURRENT, ExportCheck, ExportedRow, REMOVED};
 
 /// Writes the lines of a table, each with its line break.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Copy)]
 pub struct CsvWriter {
     /// True to apply [`escape_formula`] to texts.
     escapes_formulas: bool,
-    /// Number of texts so far that a spreadsheet may run as a formula unless they are escaped.
-    pub formulas: u64,
 }
 
 impl CsvWriter {
     /// Creates a writer.
     pub fn new(escapes_formulas: bool) -> Self {
-        Self {
-            escapes_formulas,
-            formulas: 0,
-        }
+        Self { escapes_formulas }
     }
 
     /// Returns the cell of a text.
-    pub fn format_text(&mut self, text: &str) -> String {
-        let escaped = escape_formula(text);
-        self.formulas += u64::from(escaped != text);
+    pub fn format_text(self, text: &str) -> String {
         if self.escapes_formulas {
-            escaped.into_owned()
+            escape_formula(text).into_owned()
         } else {
             text.to_owned()
         }
     }
 
+    /// Returns the cell of one part of a row's key, which may be a negative number.
+    fn format_key(self, part: &str) -> String {
+        let digits = part.strip_prefix('-').unwrap_or_default();
+        let is_number =
+            digits.starts_with(|c: char| c.is_ascii_digit()) && digits.parse::<f64>().is_ok();
+        if is_number {
+            part.to_owned()
+        } else {
+            self.format_text(part)
+        }
+    }
+
     /// Returns a ranking with a heading: the place, the fields of the key, the value, the number of scores of an average,
     /// and the values that break ties. A missing place or value is empty.
-    pub fn format_ranking(&mut self, ranking: &Ranking) -> String {
+    pub fn format_ranking(self, ranking: &Ranking) -> String {
         let has_scores = ranking.kind.has_score_counts();
-        let heading = iter::once("place")
-            .chain(ranking.by.iter().map(String::as_str))
-            .chain([ranking.kind.as_str()]);
-        let heading = heading
-            .chain(has_scores.then_some("scores"))
-            .chain(ranking.then.iter().map(String::as_str));
-        let mut table = csv_line(heading) + "\n";
+        let mut table = join_cells(&name_columns(ranking));
         for row in &ranking.rows {
             let mut cells = vec![row.format_place()];
-            cells.extend(row.key.iter().map(|text| self.format_text(text)));
+            cells.extend(row.key.iter().map(|part| self.format_key(part)));
             cells.push(row.format_value());
             cells.extend(has_scores.then(|| row.count_scores().to_string()));
             cells.extend(
@@ -72,28 +69,50 @@ impl CsvWriter {
     }
 }
 
+/// Returns the heading of a ranking. A field or a tally that is named like another column gets a prefix.
+fn name_columns(ranking: &Ranking) -> Vec<String> {
+    let mut values = vec![ranking.kind.as_str().to_owned()];
+    if ranking.kind.has_score_counts() {
+        values.push("scores".to_owned());
+    }
+
+    let mut columns = vec!["place".to_owned()];
+    for field in &ranking.by {
+        if columns.contains(field) || values.contains(field) {
+            columns.push(format!("fields.{field}"));
+        } else {
+            columns.push(field.clone());
+        }
+    }
+    columns.append(&mut values);
+
+    for tally in &ranking.then {
+        if columns.contains(tally) {
+            columns.push(format!("tallies.{tally}"));
+        } else {
+            columns.push(tally.clone());
+        }
+    }
+    columns
+}
+
 fn join_cells(cells: &[String]) -> String {
     csv_line(cells.iter().map(String::as_str)) + "\n"
 }
 
-/// Turns the rows of a contest's log into CSV. Ballots of a secret contest have no id and no time, and are sorted by
-/// their content, because their order could identify voters.
+/// Turns the rows of a contest's log into CSV.
 #[derive(Debug)]
 pub struct BallotTable<'d> {
     definition: &'d Definition,
-    /// Formats the cells.
-    pub writer: CsvWriter,
-    /// Lines of a secret contest, with their numbers of ballots.
-    held: BTreeMap<String, usize>,
+    writer: CsvWriter,
 }
 
 impl<'d> BallotTable<'d> {
-    /// Creates a table without rows.
+    /// Creates the table of a contest.
     pub fn new(definition: &'d Definition, escapes_formulas: bool) -> Self {
         Self {
             definition,
             writer: CsvWriter::new(escapes_formulas),
-            held: BTreeMap::new(),
         }
     }
 
@@ -132,9 +151,8 @@ impl<'d> BallotTable<'d> {
         )
     }
 
-    /// Returns the line of a row of `GET /contests/{contest}/ballots`. For a secret contest, keeps it for
-    /// [`BallotTable::finish`] instead.
-    pub fn add_ballot(&mut self, row: &Map<String, Value>) -> Option<String> {
+    /// Returns the line of a row of `GET /contests/{contest}/ballots`.
+    pub fn format_ballot(&self, row: &Map<String, Value>) -> String {
         let definition = self.definition;
         let mut cells = Vec::new();
         for column in self.list_own_columns() {
@@ -158,17 +176,6 @@ impl<'d> BallotTable<'d> {
                 },
             );
         }
-        if !definition.is_secret() {
-            return Some(join_cells(&cells));
-        }
-        *self.held.entry(join_cells(&cells)).or_default() += 1;
-        None
-    }
-
-    /// Returns the lines that were kept.
-    pub fn finish(&mut self) -> impl Iterator<Item = String> + use<> {
-        std::mem::take(&mut self.held)
-            .into_iter()
-            .flat_map(|(line, ballots)| iter::repeat_n(line, ballots))
+        join_cells(&cells)
     }
 }

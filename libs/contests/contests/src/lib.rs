@@ -21,6 +21,7 @@ pub mod duration;
 mod edit;
 pub mod edition;
 pub mod export;
+pub mod file_casts;
 pub mod forgetting;
 pub mod gate;
 pub mod generate;

@@ -37,6 +37,8 @@ pub use rows::AVERAGE_DECIMALS;
 pub const MAX_REQUESTED_ROWS: usize = 10_000;
 /// Number of rows on each side of a requested key, unless the request names one.
 pub const DEFAULT_NEIGHBORS: usize = 2;
+/// Says why a ranking is in [`Standings::withheld`], and how to get it.
+pub const WITHHELD_REASON: &str = "This ranking would show a hidden field. To publish it, take the field out of the contest's `hidden`.";
 
 /// Counters and totals of one or several slots, summed from ledger entries.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -103,9 +105,12 @@ pub struct Standings {
     pub totals: Totals,
     /// Name of the tally to show first.
     pub board: String,
-    /// Tallies by name.
+    /// Tallies by name. While the standings are `hidden`, only the contest's tenant and administrators get any.
     #[schema(value_type = BTreeMap<String, RankingJson>)]
     pub tallies: BTreeMap<String, Ranking>,
+    /// Tallies that are left out, because they use a hidden field; absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub withheld: Vec<String>,
     /// Round whose ballots these are; absent for the first.
     #[serde(default, skip_serializing_if = "Round::is_first")]
     pub round: Round,
@@ -124,8 +129,28 @@ impl Standings {
         let describe = |(name, ranking): (&String, &Ranking)| {
             Some(format!("{name}: {}", ranking.format_warnings()?))
         };
-        let warnings: Vec<String> = self.tallies.iter().filter_map(describe).collect();
+        let mut warnings: Vec<String> = self.tallies.iter().filter_map(describe).collect();
+        for tally in &self.withheld {
+            warnings.push(format!("{tally}: {WITHHELD_REASON}"));
+        }
         (!warnings.is_empty()).then(|| warnings.join(" "))
+    }
+
+    /// Returns the standings without anything that depends on the choices of the ballots.
+    #[must_use]
+    pub fn conceal(self) -> Self {
+        Self {
+            tallies: BTreeMap::new(),
+            withheld: vec![],
+            hidden: true,
+            reveal: None,
+            ..self
+        }
+    }
+
+    /// Returns true for the result of [`Standings::conceal`].
+    pub fn is_concealed(&self) -> bool {
+        self.hidden && self.tallies.is_empty() && self.withheld.is_empty()
     }
 
     /// Returns the texts that the rankings have for a field, each once, beginning with those of the board.

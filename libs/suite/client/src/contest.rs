@@ -6,6 +6,7 @@ use contests::{
     Audit, ContestKind, Definition, Gate, Round, Standings,
     api::{ContestFiles, GateCommand, LossCommand, RevealCommand, RoundCommand, SharedAddress},
     definition::FieldType,
+    file_casts::FileCast,
     gate,
     jury::Jury,
     standings::{Reveal, StandingsWithHistory},
@@ -97,6 +98,8 @@ struct DefinedContest {
 
 /// Parameter of [`Client::ballots`] that selects a round, even if the contest has a field `round`.
 pub const ROUND_PARAMETER: &str = "of.round";
+/// Parameter of [`Client::ballots`] that adds hidden fields.
+pub const HIDDEN_PARAMETER: &str = "with.hidden";
 
 /// Returns the parameter of [`Client::ballots`] that filters by a field. Servers would take `limit` for the size of a
 /// page, and `outcome` for a verdict.
@@ -240,6 +243,27 @@ impl Client {
         .await
     }
 
+    /// Returns the files that the token's tenant has cast in a round, oldest first.
+    pub async fn list_casts(&self, contest: &str, round: Round) -> Result<Vec<FileCast>, Error> {
+        let round = round.to_string();
+        self.get_json(self.build_url(&["contests", contest, "casts"], &[("round", &round)])?)
+            .await
+    }
+
+    /// Records the cast of a file, or its progress. Fails with `other-cast` if its number is taken.
+    pub async fn put_cast(
+        &self,
+        contest: &str,
+        round: Round,
+        cast: &FileCast,
+    ) -> Result<(), Error> {
+        let round = round.to_string();
+        let url = self.build_url(&["contests", contest, "casts"], &[("round", &round)])?;
+        self.send(&Method::PUT, &url, |request| request.json(cast))
+            .await
+            .map(drop)
+    }
+
     /// Checks that the service that takes ballots answers. Casts none, because the path accepts ballots only by POST.
     pub async fn check_ingest(&self) -> Result<(), Error> {
         let url = self.build_url(&["votes"], &[])?;
@@ -256,7 +280,7 @@ impl Client {
         }
     }
 
-    /// Returns every contest.
+    /// Returns every contest that the token may read.
     pub async fn contests(&self) -> Result<Vec<Contest>, Error> {
         self.get_json(self.build_url(&["contests"], &[])?).await
     }

@@ -45,7 +45,9 @@ use std::{
 
 pub use computations::ComputationResult;
 #[cfg(feature = "platform")]
-pub use contest::{Contest, ContestSource, PutContestOptions, ROUND_PARAMETER, name_field_filter};
+pub use contest::{
+    Contest, ContestSource, HIDDEN_PARAMETER, PutContestOptions, ROUND_PARAMETER, name_field_filter,
+};
 pub use error::{Error, Refusal};
 pub use lines::Lines;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};

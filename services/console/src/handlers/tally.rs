@@ -41,8 +41,8 @@ pub async fn show_page(
         reader.client.contest_defined(&name),
         read_rows(&reader.client, &name, &tally, &key, row, asked.page)
     )?;
-    let is_hidden =
-        standings.hidden && definition.has_reveal() && view.layout() != ContestLayout::Private;
+    let is_hidden = !standings.tallies.contains_key(&tally)
+        || (standings.hidden && definition.has_reveal() && view.layout() != ContestLayout::Private);
     Ok(match definition.find_tally(&tally).filter(|_| !is_hidden) {
         Some(rules) => {
             page::tally(&definition, &standings, rules, &key, reader.signed_in()).into_response()

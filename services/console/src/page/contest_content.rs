@@ -72,12 +72,21 @@ impl ContestPage {
         !self.layout.is_bare() && !self.standings.settled
     }
 
-    /// Returns true if the public may see the page, and must not see the standings now. The reader's token does not
-    /// matter. Before a reveal, that includes the ordinary page, because the organizer's laptop may feed the projector.
+    /// Returns true if the reader gets no standings, or if the public may see the page and must not see them now.
+    /// Before a reveal, that includes the ordinary page, because the organizer's laptop may feed the projector.
     pub(super) fn hides_standings(&self) -> bool {
         let may_be_public = self.layout.is_bare()
             || (self.layout == ContestLayout::Page && self.definition.has_reveal());
-        may_be_public && self.standings.hidden
+        (may_be_public && self.standings.hidden) || self.standings.is_concealed()
+    }
+
+    /// Says why the page has no ranking, although the standings are not hidden.
+    pub(super) fn describe_emptiness(&self) -> &'static str {
+        if self.standings.totals.counted == 0 {
+            "No ballots counted yet."
+        } else {
+            "No row to show."
+        }
     }
 
     fn find_tally<'a>(&'a self, rules: &'a Tally) -> Option<TitledTally<'a>> {

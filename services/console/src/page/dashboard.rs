@@ -6,13 +6,14 @@ mod tallies;
 #[cfg(test)]
 mod tests;
 
-use contests::chart::ChartKind;
+use contests::{chart::ChartKind, standings::WITHHELD_REASON};
 pub(super) use history::{format_rate, render_course};
 use maud::{Html, html};
 pub(super) use tallies::{render_ranking, render_tally};
 
 use super::{
-    chart::render_periods, contest_content::ContestPage, format_count, standings::TitledTally,
+    chart::render_periods, contest_content::ContestPage, embedded::describe_hiding, format_count,
+    standings::TitledTally,
 };
 use crate::page::Period;
 
@@ -39,13 +40,16 @@ pub(super) fn render_dashboard(page: &ContestPage) -> Html {
     let render_card = |tally: TitledTally<'_>| render_tally(tally, &render_table_link(page, tally));
     html! {
         (figures::render_figures(page))
-        @if page.hides_standings() {
+        @for tally in &page.standings.withheld { p.note { strong { (tally) } ": " (WITHHELD_REASON.replace('`', "")) } }
+        @if page.standings.is_concealed() {
+            p.note.soft { (describe_hiding(page)) }
+        } @else if page.hides_standings() {
             p.note.soft {
                 "The standings are hidden until you reveal them, in case this page is on a projector. "
                 a href={ (path) "?view=private" } { "Show them only here" }
             }
         } @else if page.tallies().next().is_none() {
-            p.note.soft { "No ballots counted yet." }
+            p.note.soft { (page.describe_emptiness()) }
         }
         @if page.board().is_some() {
             div.panels.leading #board {

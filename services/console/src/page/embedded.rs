@@ -31,7 +31,7 @@ pub(super) fn render_bare_page(contest: &str, frame: &Frame<'_>, live: &Html) ->
     }
 }
 
-fn describe_hiding(page: &ContestPage) -> &'static str {
+pub(super) fn describe_hiding(page: &ContestPage) -> &'static str {
     if page.definition.has_reveal() {
         "The standings appear when they are revealed."
     } else if page.definition.hides_standings(ContestState::Closed, None) {
@@ -69,7 +69,7 @@ pub(super) fn render_live(page: &ContestPage) -> Html {
                 @if let Some(medals) = medals { (render_tally(medals, &html! {})) }
             },
             None if page.hides_standings() => p.soft { (describe_hiding(page)) },
-            None => p.soft { "No ballots counted yet." }
+            None => p.soft { (page.describe_emptiness()) }
         }
     }
 }

@@ -463,13 +463,13 @@ const CONTEST_EXAMPLES: [(&str, &str); 27] = [
         "standings",
         "  marea contest standings bands --watch\n  marea contest standings bands --tally albums --top 5
   marea contest standings bands --key 'Alux Nahual'
-  marea contest standings bands -o csv --escape-formulas > ranking.csv",
+  marea contest standings bands -o csv > ranking.csv",
     ),
     ("dashboard", "  marea contest dashboard bands > bands.json"),
     (
         "log",
         "  marea contest log bands name='Alux Nahual' --limit 10\n  marea contest log bands --verdict over_limit
-  marea contest log bands -o csv --escape-formulas > ballots.csv",
+  marea contest log bands -o csv > ballots.csv",
     ),
     ("accept-loss", "  marea contest accept-loss bands\n  marea contest accept-loss bands --round 1 --yes"),
     ("audit", "  marea contest audit bands\n  marea contest audit bands -o json | jq .settled"),

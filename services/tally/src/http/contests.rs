@@ -19,7 +19,11 @@ use task_model::{TenantName, access::Scope};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{RoundQuery, find_contest, find_round, store_unavailable};
+use super::{
+    RoundQuery,
+    access::{find_readable, find_role},
+    select_round, store_unavailable,
+};
 use crate::{
     TallyService,
     audit::Auditor,
@@ -121,7 +125,7 @@ async fn read_listed(
 #[utoipa::path(
     get, path = "/contests", tag = "contests", operation_id = "contests",
     responses(
-        (status = 200, description = "All contests, by name.", body = Vec<ContestSummary>),
+        (status = 200, description = "The contests that the caller may read, by name.", body = Vec<ContestSummary>),
         Invalid,
         Denied,
     ),
@@ -139,9 +143,7 @@ pub async fn list_contests(
         .iter()
         .filter(|name| !catalog.is_deleted(name))
         .map(|name| strip_round(name));
-    let is_admin = caller.scopes.contains(&Scope::Admin);
-    let visible = current.filter(|name| is_admin || !catalog.is_orphaned(name));
-    let mut names: Vec<String> = visible.map(str::to_owned).collect();
+    let mut names: Vec<String> = current.map(str::to_owned).collect();
     names.sort();
 
     let reads: Vec<_> = names
@@ -162,6 +164,7 @@ pub async fn list_contests(
             found
                 .iter()
                 .flatten()
+                .filter(|contest| find_role(&caller, contest, &owners).is_some())
                 .map(|contest| summarize(&tally.0.auditor, contest, &owners)),
         )
         .await,
@@ -190,7 +193,7 @@ pub async fn show_contest(
         .require_scope(Scope::Ballots)
         .or_else(|_| caller.require_contest_reader())?;
 
-    let contest = find_contest(&tally.0.definitions, &name).await?;
+    let (contest, _) = find_readable(&tally.0.definitions, &caller, &name).await?;
     let summary = summarize(
         &tally.0.auditor,
         &contest,
@@ -236,7 +239,8 @@ pub async fn audit_contest(
     Query(asked): Query<RoundQuery>,
 ) -> Result<Json<Audit>, HttpError> {
     caller.require_contest_reader()?;
-    let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
+    let (current, _) = find_readable(&tally.0.definitions, &caller, &name).await?;
+    let contest = select_round(current, asked.round)?;
     Ok(Json(read_audit(&tally, &contest).await?))
 }
 

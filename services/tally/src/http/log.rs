@@ -1,6 +1,17 @@
 //! `GET /contests/{contest}/ballots`: the ballot log, newest first.
 
-use axum::{Json, extract::State};
+mod hidden_reads;
+mod query;
+mod secret;
+
+use std::borrow::Cow;
+
+use axum::{
+    Json,
+    extract::State,
+    response::{IntoResponse as _, Response},
+};
+use ballots::LogQuery;
 use bootstrap::{
     Caller, HttpError,
     http::{
@@ -9,30 +20,28 @@ use bootstrap::{
     },
 };
 use contests::{
-    Definition, FieldValue, Round,
+    Definition, FieldValue,
     api::{BallotRow, LogPage},
     corrections::LogVerdict,
-    decimal,
-    definition::{ExpectedValue, FieldType},
-    spelling::{fold_case, normalized},
+    spelling::normalized,
     strike::{Ruling, StrikeTarget},
 };
-use jiff::Timestamp;
+pub use hidden_reads::HiddenReads;
+use query::{HIDDEN_PARAMETER, LogRequest, asks_for_hidden, parse_query};
 
-use super::{find_round, store_unavailable};
-use crate::{TallyService, verdicts::judge_by};
-
-const DEFAULT_LIMIT: usize = 50;
-const MAX_LIMIT: usize = 1_000;
-/// Optional prefix of a filter by field, needed for fields named like a parameter. CSV exports use it too.
-const FIELD_PREFIX: &str = "fields.";
+use super::{access::find_readable, organizers::require_manager, store_unavailable};
+use crate::{TallyService, definitions::CurrentContest, verdicts::judge_by};
 
 /// Show the log of ballots
 ///
 /// Lists ballots, newest first, in pages. Each visible field of the contest is also a filter, for example
-/// `?faculty=agronomy`. If a field is named like a parameter, add `fields.`, for example `?fields.limit=3`. Every
-/// logged ballot appears once, whether it counts or not, and so does each strike by the organizer. Duplicates are not
-/// listed.
+/// `?faculty=agronomy`. If a field is named like a parameter, add `fields.`, for example `?fields.limit=3`. A filter
+/// finds the ballots that count for the same row: under an earlier name, in another spelling, or among several choices.
+/// Every logged ballot appears once, whether it counts or not, and so does each strike by the organizer. Duplicates are
+/// not listed.
+///
+/// A secret vote has one page with all ballots, sorted by content, without ids and times. `id` then finds only a verdict.
+/// While the standings are hidden, only the contest's tenant and administrators may read the log.
 #[utoipa::path(
     get, path = "/contests/{contest}/ballots", tag = "contests", operation_id = "ballots",
     params(
@@ -43,6 +52,7 @@ const FIELD_PREFIX: &str = "fields.";
         ("since" = Option<String>, Query, description = "Only ballots cast at or after this time (RFC 3339).", nullable = false),
         ("until" = Option<String>, Query, description = "Only ballots cast before this time (RFC 3339).", nullable = false),
         ("of.round" = Option<u32>, Query, description = "Number of a round, from 1. Default: the current one. `round` has the same effect, unless the contest has a field of that name.", nullable = false),
+        ("with.hidden" = Option<bool>, Query, description = "`true` adds hidden fields and voters, and a line to the audit log. Needs the scope `admin`, or `contests` for a contest of the token's tenant. Not in a secret vote.", nullable = false),
         ("cursor" = Option<String>, Query, description = "Value of `next` from the previous page.", nullable = false),
         ("limit" = Option<u16>, Query, description = "Rows per page, 1 to 1000. Default: 50.", nullable = false),
     ),
@@ -58,46 +68,98 @@ pub async fn list_ballots(
     caller: Caller,
     Path(name): Path<String>,
     Query(parameters): Query<Vec<(String, String)>>,
-) -> Result<Json<LogPage>, HttpError> {
+) -> Result<Response, HttpError> {
     caller.require_contest_reader()?;
+    let (current, role) = find_readable(&tally.0.definitions, &caller, &name).await?;
 
-    let current = find_round(&tally.0.definitions, &name, None).await?;
+    let stored = current.definition.clone();
+    let with_hidden = asks_for_hidden(&parameters)?;
+    let definition = if with_hidden {
+        caller.require_organizer()?;
+        require_manager(&tally, &caller, &name).await?;
+        Cow::Owned(stored.show_hidden().ok_or_else(|| {
+            HttpError::invalid_parameter(
+                HIDDEN_PARAMETER,
+                "this vote is secret, so nobody gets its hidden fields",
+            )
+        })?)
+    } else {
+        Cow::Borrowed(&*stored)
+    };
+
     let LogRequest {
         query,
         round,
         verdict,
-    } = parse_query(&current.definition, parameters)?;
-    let contest = find_round(&tally.0.definitions, &name, round).await?;
-    let definition = &contest.definition;
-
-    let page = tally
-        .0
-        .stores
-        .ballots
-        .query_log(&contest.log_name(), &query)
-        .await;
-    let page = page.map_err(|error| explain_search_failure(&name, &error))?;
-
-    let counts = tally
-        .0
-        .verdicts
-        .read_counts(&contest)
-        .await
-        .map_err(store_unavailable)?
-        .unwrap_or_default();
-    let judge = judge_by(definition, &counts);
-    let mut ballots = Vec::new();
-    for row in page.rows {
-        let found = judge(&row);
-        if verdict.is_none_or(|wanted| wanted == found) {
-            ballots.push(show_ballot(definition, row, found));
-        }
+    } = parse_query(&definition, parameters)?;
+    let contest = role.select_ballots(current, round)?;
+    if with_hidden {
+        let hidden_reads = &tally.0.hidden_reads;
+        hidden_reads
+            .record(&tally.0.context.records, &caller, &contest, &query)
+            .await?;
     }
 
-    Ok(Json(LogPage {
-        ballots,
-        next: page.next,
-    }))
+    let search = LogSearch {
+        tally,
+        contest,
+        query,
+        verdict,
+    };
+    if definition.is_secret() {
+        return secret::list_anonymously(search).await;
+    }
+    Ok(Json(search.read_page(&definition).await?).into_response())
+}
+
+/// A search in the log of one round.
+struct LogSearch {
+    tally: TallyService,
+    contest: CurrentContest,
+    query: LogQuery,
+    verdict: Option<LogVerdict>,
+}
+
+impl LogSearch {
+    /// Reads the page at the query's cursor. `definition` decides what is hidden.
+    async fn read_page(&self, definition: &Definition) -> Result<LogPage, HttpError> {
+        let Self {
+            tally,
+            contest,
+            query,
+            ..
+        } = self;
+        let page = tally
+            .0
+            .stores
+            .ballots
+            .query_log(&contest.log_name(), query)
+            .await;
+        let page = page.map_err(|error| explain_search_failure(&definition.name, &error))?;
+
+        let counts = tally.0.verdicts.read_counts(contest).await;
+        let counts = counts.map_err(store_unavailable)?.unwrap_or_default();
+        let judge = judge_by(definition, &counts);
+
+        let mut ballots = Vec::new();
+        for mut row in page.rows {
+            let verdict = judge(&row);
+            if verdict == LogVerdict::Struck && definition.hides_struck_values() {
+                // A match would reveal the value, too.
+                if !query.fields.is_empty() {
+                    continue;
+                }
+                row.values.clear();
+            }
+            if self.verdict.is_none_or(|wanted| wanted == verdict) {
+                ballots.push(show_ballot(definition, row, verdict));
+            }
+        }
+        Ok(LogPage {
+            ballots,
+            next: page.next,
+        })
+    }
 }
 
 pub(super) fn explain_search_failure(contest: &str, error: &ballots::Error) -> HttpError {
@@ -118,149 +180,6 @@ pub(super) fn explain_search_failure(contest: &str, error: &ballots::Error) -> H
     HttpError::unavailable(
         "the ballot log did not answer in time; try again, or limit the search with `since` and `until`",
     )
-}
-
-/// Parameters of a request.
-struct LogRequest {
-    query: ballots::LogQuery,
-    round: Option<Round>,
-    verdict: Option<LogVerdict>,
-}
-
-fn parse_query(
-    definition: &Definition,
-    parameters: Vec<(String, String)>,
-) -> Result<LogRequest, HttpError> {
-    let mut query = ballots::LogQuery {
-        limit: DEFAULT_LIMIT,
-        ..ballots::LogQuery::default()
-    };
-    let mut round = None;
-    let mut verdict = None;
-
-    for (name, value) in parameters {
-        match name.as_str() {
-            "id" => query.id = Some(value),
-            "since" => query.since = Some(parse_time(&name, &value)?),
-            "until" => query.until = Some(parse_time(&name, &value)?),
-            // An empty cursor stands for the first page.
-            "cursor" => query.cursor = Some(value).filter(|cursor| !cursor.is_empty()),
-            "limit" => {
-                let limit = value
-                    .parse()
-                    .ok()
-                    .filter(|limit| (1..=MAX_LIMIT).contains(limit));
-                query.limit = limit
-                    .ok_or_else(|| HttpError::invalid_parameter(&name, "expected 1 to 1000"))?;
-            }
-            "verdict" => verdict = Some(parse_verdict(&name, &value)?),
-            "outcome" if is_verdict(definition, &value) => {
-                verdict = Some(parse_verdict(&name, &value)?)
-            }
-            "of.round" => round = Some(parse_round(&name, &value)?),
-            "round" if !definition.shows_field("round") => {
-                round = Some(parse_round(&name, &value)?)
-            }
-            // Hidden voters must not be revealed by filtering.
-            "voter" if !definition.is_hidden("voter") => {
-                query.voter = Some(if definition.voters.ignores_case {
-                    fold_case(&value)
-                } else {
-                    value
-                });
-            }
-            _ => query
-                .fields
-                .push(parse_field_filter(definition, &name, value)?),
-        }
-    }
-
-    // With corrections, only the counters know the verdicts.
-    if !definition.voters.corrections {
-        query.counted = verdict.map(|verdict| verdict != LogVerdict::OverLimit);
-    }
-    Ok(LogRequest {
-        query,
-        round,
-        verdict,
-    })
-}
-
-/// Returns true if `outcome`, the earlier name of the parameter `verdict`, filters by verdict with this value, and not by
-/// the contest's field of that name.
-fn is_verdict(definition: &Definition, value: &str) -> bool {
-    let field = definition
-        .fields
-        .iter()
-        .find(|field| field.name == "outcome");
-    let is_own_value =
-        field.is_some_and(|field| field.field_type.values().iter().any(|own| own == value));
-    field.is_none() || (matches!(value, "counted" | "over_limit") && !is_own_value)
-}
-
-fn parse_round(name: &str, value: &str) -> Result<Round, HttpError> {
-    value
-        .parse::<Round>()
-        .map_err(|why| HttpError::invalid_parameter(name, why))
-}
-
-fn parse_time(name: &str, value: &str) -> Result<Timestamp, HttpError> {
-    value.parse().map_err(|_| {
-        HttpError::invalid_parameter(name, "expected a time, for example 2026-11-01T00:00:00Z")
-    })
-}
-
-fn parse_verdict(name: &str, value: &str) -> Result<LogVerdict, HttpError> {
-    LogVerdict::parse(value).ok_or_else(|| {
-        HttpError::invalid_parameter(
-            name,
-            "expected counted, over_limit, replaced, struck, strike or restore",
-        )
-    })
-}
-
-/// Returns the name of a field and the value that it must have.
-fn parse_field_filter(
-    definition: &Definition,
-    parameter: &str,
-    value: String,
-) -> Result<(String, ExpectedValue), HttpError> {
-    let name = parameter.strip_prefix(FIELD_PREFIX).unwrap_or(parameter);
-    let field = definition
-        .fields
-        .iter()
-        .find(|field| field.name == name && definition.shows_field(name));
-    let Some(field) = field else {
-        let voter = if definition.is_hidden("voter") {
-            ""
-        } else {
-            "voter, "
-        };
-        let expected = format!(
-            "expected id, {voter}since, until, verdict, round, cursor, limit, or a visible field"
-        );
-        return Err(HttpError::invalid_parameter(parameter, expected));
-    };
-
-    let expected = match field.field_type {
-        FieldType::Text { .. } => ExpectedValue::Text(value),
-        FieldType::Integer { .. } => {
-            let (units, expected) = if field.is_duration {
-                (field.parse_units(&value), "expected a time such as 24:43")
-            } else if field.decimals > 0 {
-                (
-                    decimal::parse(&value, field.decimals),
-                    "expected a number with the field's decimals",
-                )
-            } else {
-                (value.parse::<i64>().ok(), "expected a whole number")
-            };
-            ExpectedValue::Integer(
-                units.ok_or_else(|| HttpError::invalid_parameter(parameter, expected))?,
-            )
-        }
-    };
-    Ok((name.to_owned(), expected))
 }
 
 fn show_ballot(
@@ -299,8 +218,8 @@ fn show_ballot(
     });
 
     BallotRow {
-        id: row.id,
-        time: row.time,
+        id: Some(row.id),
+        time: Some(row.time),
         verdict: verdict.as_str(),
         voter: voter.map(|voter| normalized(&voter).into_owned()),
         ballot,
@@ -308,6 +227,3 @@ fn show_ballot(
         fields: fields.collect(),
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -17,7 +17,10 @@ use contests::{
 };
 use document::amounts::format_phrase;
 
-use super::{RoundQuery, contests::read_audit, find_contest, find_round, store_unavailable};
+use super::{
+    RoundQuery, access::find_readable, contests::read_audit, find_contest, select_round,
+    store_unavailable,
+};
 use crate::TallyService;
 
 /// Show the progress of a jury
@@ -35,7 +38,9 @@ pub async fn show_jury(
     Query(asked): Query<RoundQuery>,
 ) -> Result<Json<Jury>, HttpError> {
     caller.require_contest_reader()?;
-    let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
+    let (current, role) = find_readable(&tally.0.definitions, &caller, &name).await?;
+    let contest = role.select_ballots(current, asked.round)?;
+
     let counts = tally
         .0
         .counter_cache
@@ -189,8 +194,9 @@ pub async fn put_loss(
     Body(LossCommand { lost }): Body<LossCommand>,
 ) -> Result<Json<Audit>, HttpError> {
     caller.require_organizer()?;
-    let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
+    let current = find_contest(&tally.0.definitions, &name).await?;
     require_manager(&tally, &caller, &name).await?;
+    let contest = select_round(current, asked.round)?;
     if lost == 0 {
         return Err(HttpError::invalid_parameter(
             "lost",
@@ -241,10 +247,10 @@ pub(super) async fn require_manager(
     if caller.may_manage(owners.by_name.get(name).map(|contest| &contest.tenant)) {
         return Ok(());
     }
+    Err(explain_foreign(name))
+}
+
+pub(super) fn explain_foreign(name: &str) -> HttpError {
     let detail = format!("the contest `{name}` does not belong to your tenant");
-    Err(HttpError::new(
-        StatusCode::FORBIDDEN,
-        "foreign-contest",
-        detail,
-    ))
+    HttpError::new(StatusCode::FORBIDDEN, "foreign-contest", detail)
 }

@@ -22,14 +22,20 @@ use bootstrap::{
     },
 };
 use bytes::Bytes;
-use contests::standings::{StandingsFilter, StandingsWithHistory};
+use contests::{
+    Edition,
+    standings::{StandingsFilter, StandingsWithHistory},
+};
 use parking_lot::Mutex;
 use query::StandingsQuery;
 use sha2::{Digest, Sha256};
 pub use stream::SharedStreams;
 use stream::stream_standings;
 
-use super::{find_round, store_unavailable};
+use super::{
+    access::{Role, find_readable},
+    explain_missing, find_contest, store_unavailable,
+};
 use crate::{
     TallyService,
     definitions::{CurrentContest, DefinitionCache},
@@ -46,6 +52,9 @@ const MAX_CACHED_BYTES: usize = 16 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct StandingsRequest {
     contest: String,
+    /// A stream must not continue with another contest of the same name.
+    edition: Edition,
+    role: Role,
     part: StandingsQuery,
 }
 
@@ -54,6 +63,8 @@ struct StandingsRequest {
 /// Ranks the rows of each tally by value, highest first unless the tally has `order: ascending`. Equal values share a rank (1, 2, 2, 4) and are ordered by key,
 /// unless the tallies in `then` break the tie. `offset` and `top` select a page, and `key` one row with its neighbors.
 /// Clients that accept `text/event-stream` get server-sent events: one event `standings` per change.
+///
+/// While the standings are hidden, other tenants than the contest's get only the totals, and no tallies.
 ///
 /// The history has up to 120 samples, at least 5 seconds apart, that cover the whole contest; recent ones are closer.
 /// Each server process takes its own samples. After a restart, the history of a contest with more than 20,000 batches begins again.
@@ -83,8 +94,11 @@ pub async fn show_standings(
     caller.require_contest_reader()?;
     part.check_limits()?;
 
+    let (current, role) = find_readable(&tally.0.definitions, &caller, &name).await?;
     let request = StandingsRequest {
         contest: name,
+        edition: current.gate.edition,
+        role,
         part,
     };
     let body = tally.0.standings_cache.encode_standings(&request).await?;
@@ -135,6 +149,7 @@ pub struct StandingsCache {
 struct CachedStandings {
     /// Data that they were made from.
     data: StandingsData,
+    is_concealed: bool,
     body: Arc<EncodedStandings>,
 }
 
@@ -163,9 +178,13 @@ impl StandingsCache {
         &self,
         request: &StandingsRequest,
     ) -> Result<Arc<EncodedStandings>, HttpError> {
-        let StandingsRequest { contest, part } = request;
-        let CurrentContest { definition, gate } =
-            find_round(&self.definitions, contest, part.round).await?;
+        let StandingsRequest { contest, part, .. } = request;
+        let current = find_contest(&self.definitions, contest).await?;
+        if current.gate.edition != request.edition {
+            return Err(explain_missing(contest));
+        }
+        let (CurrentContest { definition, gate }, is_concealed) =
+            request.role.select_round(current, part.round)?;
         let filter = part.to_filter(&definition)?;
 
         let mut data = self
@@ -173,7 +192,7 @@ impl StandingsCache {
             .read_standings_data(definition.clone(), &gate)
             .await
             .map_err(store_unavailable)?;
-        data.history = if part.history {
+        data.history = if part.history && !is_concealed {
             self.histories
                 .find_history(&gate.name_log(contest), &definition)
         } else {
@@ -183,11 +202,12 @@ impl StandingsCache {
         let cache = &self.by_request;
         if let Some(cached) = cache.lock().get(request)
             && cached.data.is_same(&data)
+            && cached.is_concealed == is_concealed
         {
             return Ok(cached.body.clone());
         }
 
-        let body = Arc::new(EncodedStandings::new(&data, filter)?);
+        let body = Arc::new(EncodedStandings::new(&data, filter, is_concealed)?);
 
         let mut cache = cache.lock();
         cache.remove(request);
@@ -199,6 +219,7 @@ impl StandingsCache {
             request.clone(),
             CachedStandings {
                 data,
+                is_concealed,
                 body: body.clone(),
             },
         );
@@ -207,10 +228,18 @@ impl StandingsCache {
 }
 
 impl EncodedStandings {
-    fn new(data: &StandingsData, filter: StandingsFilter<'_>) -> Result<Self, HttpError> {
+    fn new(
+        data: &StandingsData,
+        filter: StandingsFilter<'_>,
+        is_concealed: bool,
+    ) -> Result<Self, HttpError> {
         let began = Instant::now();
-        let standings = data.rank(filter);
+        let mut standings = data.rank(filter);
+        if is_concealed {
+            standings = standings.conceal();
+        }
         if filter.around.is_some()
+            && !standings.tallies.is_empty()
             && standings
                 .tallies
                 .values()

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use cli_base::{CommandResult, failure::Failure, report, ui::format_count};
-use client::Contest;
+use client::{Client, Contest};
 use document::amounts::choose_form;
 
 use super::{
+    BallotFile,
     content::digest_content,
     journal::{Journal, RowMatch},
     records::Records,
@@ -14,12 +15,19 @@ use super::{
 };
 use crate::options::RowSelection;
 
+/// Maximum number of missing rows whose ballots are looked up in the log. Each takes one request.
+const MAX_MISSING_ROWS: u32 = 100;
+/// Maximum number of such rows that a message names.
+const MAX_NAMED_ROWS: usize = 5;
+
 /// The rows of a changed file, compared with those of earlier casts.
 #[derive(Debug, Default)]
 struct Comparison {
     ballots: usize,
     accepted_before: usize,
     without_id: usize,
+    /// Rows without an id that were not accepted before.
+    new_without_id: usize,
 }
 
 /// Decides which rows to cast.
@@ -72,6 +80,74 @@ pub fn choose_rows(
     )))
 }
 
+/// Fails if the file has new rows and lacks one that still counts, because a corrected row would count in both versions.
+pub(super) async fn refuse_corrected_rows(
+    client: &Client,
+    source: BallotFile<'_>,
+    journal: &Journal,
+) -> CommandResult {
+    let Some(contest) = source.expected.contest else {
+        return Ok(());
+    };
+    let path = source.file.path();
+    let found = compare_rows(path, source.open()?, Some(contest), journal)?;
+    let replaces_ballots = source
+        .expected
+        .definition()
+        .is_some_and(|definition| definition.voters.corrections);
+    if found.new_without_id == 0 || replaces_ballots {
+        return Ok(());
+    }
+
+    let missing = journal.list_unmatched_rows(MAX_MISSING_ROWS + 1)?;
+    let is_too_many = missing.len() > MAX_MISSING_ROWS as usize;
+    let mut counted = Vec::new();
+    for origin in missing {
+        let id = journal.first_id(origin)?;
+        if is_too_many || !is_set_aside(client, &contest.name, &id).await? {
+            counted.push((origin.line, id));
+        }
+    }
+    if counted.is_empty() {
+        return Ok(());
+    }
+
+    let mut commands = String::new();
+    for (line, id) in counted.iter().take(MAX_NAMED_ROWS) {
+        commands += &format!(
+            "\n  {{marea}} contest strike {} --ballot {id}   # was line {line}",
+            contest.name
+        );
+    }
+    let rows = if is_too_many {
+        format!("more than {MAX_MISSING_ROWS} rows")
+    } else {
+        format_count(counted.len(), "row")
+    };
+    let message = format!(
+        "{} lacks {rows} of an earlier cast, so a corrected row could count in both versions; nothing was sent",
+        path.display()
+    );
+    Err(Failure::usage(message).hint(format_args!(
+        "if the old ballots must stay, put their rows back, or cast the new rows from a file of their own. Otherwise \
+         strike them, and run the same command again:{commands}"
+    )))
+}
+
+/// Returns true if the log shows that a ballot does not count.
+async fn is_set_aside(client: &Client, contest: &str, id: &str) -> Result<bool, Failure> {
+    match client.ballots(contest, &[("id", id)]).await {
+        Ok(page) => {
+            let mut verdicts = page.ballots.iter().map(|ballot| ballot.get("verdict"));
+            Ok(!page.ballots.is_empty()
+                && verdicts.all(|verdict| verdict.is_some_and(|verdict| verdict != "counted")))
+        }
+        Err(error) if error.is_temporary() => Err(error.into()),
+        // The token may allow casting but not reading.
+        Err(_) => Ok(false),
+    }
+}
+
 /// Prints how many accepted ballots have no row in the file now. Correcting or removing a row does not delete its
 /// ballot.
 pub fn report_removed_rows(path: &Path, journal: &Journal) -> CommandResult {
@@ -79,7 +155,7 @@ pub fn report_removed_rows(path: &Path, journal: &Journal) -> CommandResult {
     if removed > 0 {
         let file = path.display();
         report!(
-            "note: ballots accepted earlier that have no row in {file} now, and still count: {removed}"
+            "note: ballots accepted earlier that have no row in {file} now, and count unless they are struck: {removed}"
         );
     }
     Ok(())
@@ -112,9 +188,13 @@ fn compare_rows(
         let Ok(ballot) = ballot.and_then(|ballot| values::convert(contest, ballot)) else {
             continue;
         };
-        found.without_id += usize::from(ballot.get("id").is_none_or(serde_json::Value::is_null));
-        let row = journal.match_row(&mut earlier, digest_content(&ballot))?;
-        found.accepted_before += usize::from(matches!(row, RowMatch::Accepted(_)));
+        let lacks_id = ballot.get("id").is_none_or(serde_json::Value::is_null);
+        found.without_id += usize::from(lacks_id);
+        match journal.match_row(&mut earlier, digest_content(&ballot))? {
+            RowMatch::Accepted(_) => found.accepted_before += 1,
+            _ if lacks_id => found.new_without_id += 1,
+            _ => {}
+        }
     }
     Ok(found)
 }

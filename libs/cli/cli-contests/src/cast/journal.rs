@@ -10,6 +10,7 @@ mod rows;
 use std::path::PathBuf;
 
 use cli_base::{CommandResult, failure::Failure, report};
+use contests::file_casts::CAST_ID_DIGITS;
 use document::amounts::format_phrase;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
@@ -21,8 +22,6 @@ pub use rows::{BallotOrigin, EarlierRows, RowMatch, SentBallot, SharedId, ballot
 
 /// Maximum number of contests and installations whose casts are remembered.
 const MAX_TARGETS: u32 = 10;
-/// Number of digits of [`TextFile::digest`] in each generated id.
-const PREFIX_DIGITS: usize = 32;
 /// Selects the casts for one contest on one installation. An unknown installation matches every other.
 const TARGET_CONDITION: &str =
     "contest = ?1 AND (installation = ?2 OR installation = '' OR ?2 = '')";
@@ -43,7 +42,8 @@ pub struct Journal {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Cast {
     id: i64,
-    /// [`TextFile::digest`] when the cast began. Generated ids keep it if the file is only saved in another way.
+    /// Beginning of generated ids: [`TextFile::digest`] when the cast began, unless another cast has that. They keep it
+    /// if the file is only saved in another way.
     digest: String,
     text_digest: String,
     installation: String,
@@ -157,16 +157,21 @@ impl Journal {
 
     /// Begins a cast of the file. Rows of earlier casts stay listed until it is complete, because the user may choose
     /// [`RowSelection::New`] after a failure.
-    pub fn begin(&mut self, file: &TextFile, rows: RowSelection) -> CommandResult {
-        let result = self.try_begin(file, rows);
+    pub fn begin(&mut self, file: &TextFile, digest: &str, rows: RowSelection) -> CommandResult {
+        let result = self.try_begin(file, digest, rows);
         result.map_err(|e| self.failure(&e))
     }
 
-    fn try_begin(&mut self, file: &TextFile, rows: RowSelection) -> rusqlite::Result<()> {
+    fn try_begin(
+        &mut self,
+        file: &TextFile,
+        digest: &str,
+        rows: RowSelection,
+    ) -> rusqlite::Result<()> {
         let transaction = self.database.transaction()?;
         transaction.execute(
             "INSERT INTO casts (contest, installation, digest, text_digest, only_new) VALUES (?1, ?2, ?3, ?4, ?5)",
-            params![self.contest, self.installation, file.digest, file.text_digest, rows == RowSelection::New],
+            params![self.contest, self.installation, digest, file.text_digest, rows == RowSelection::New],
         )?;
         transaction.execute(
             "DELETE FROM casts WHERE (contest, installation) NOT IN
@@ -240,6 +245,11 @@ impl Journal {
             .optional()
             .map(Option::unwrap_or_default)
             .map_err(|e| self.failure(&e))
+    }
+
+    /// Returns the digest with which the generated ids of the last cast begin; empty if there was none.
+    pub fn last_digest(&self) -> &str {
+        &self.cast.digest
     }
 
     /// Returns the prefix of every generated id.
@@ -316,8 +326,9 @@ fn to_unsigned(number: i64) -> u64 {
     u64::try_from(number).unwrap_or_default()
 }
 
-fn prefix(digest: &str) -> String {
-    digest.chars().take(PREFIX_DIGITS).collect()
+/// Returns the beginning of the generated ids of a cast, which is also its id on the server.
+pub fn prefix(digest: &str) -> String {
+    digest.chars().take(CAST_ID_DIGITS).collect()
 }
 
 fn save(database: &Connection, cast: &Cast) -> rusqlite::Result<()> {

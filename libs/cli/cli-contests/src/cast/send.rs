@@ -4,6 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use cli_base::{CommandResult, failure::Failure, report};
 use client::{Client, Contest};
+use contests::file_casts::AcceptedRows;
 use serde_json::Value;
 
 use super::{
@@ -90,6 +91,17 @@ impl BallotSender {
         let cast = self.cast_records(records).await;
         self.progress.clear();
         cast
+    }
+
+    /// Returns how many rows of the file the server has accepted, in this cast or earlier ones.
+    pub fn count_accepted(&self, has_ended: bool) -> Result<AcceptedRows, Failure> {
+        Ok(if !self.journal.has_generated_ids()? {
+            AcceptedRows::None
+        } else if has_ended && self.journal.cast.rejected == 0 {
+            AcceptedRows::All
+        } else {
+            AcceptedRows::Unknown
+        })
     }
 
     /// Completes the journal, and writes the file of refused rows.
@@ -360,18 +372,8 @@ impl BallotSender {
         if let Ok(Ok(page)) = asked
             && !page.ballots.is_empty()
         {
-            // A file with the same bytes gives its ballots the same ids.
-            let has_generated_id = request
-                .ballots
-                .first()
-                .is_some_and(|ballot| ballot.sent.own_id.is_none());
-            let advice = if has_generated_id {
-                "; if these are other ballots, add a column `id`"
-            } else {
-                ""
-            };
             report!(
-                "note: {} was cast before, at least in part; ballots that were counted then do not count again{advice}",
+                "note: {} was cast before, at least in part; ballots that were counted then do not count again",
                 self.file.display()
             );
         }
@@ -379,7 +381,7 @@ impl BallotSender {
 }
 
 /// Digests the id of a ballot. An id of `null` counts as none, because the server would generate a new one each time.
-fn own_id(ballot: &Fields) -> Option<i64> {
+pub(super) fn own_id(ballot: &Fields) -> Option<i64> {
     ballot
         .get("id")
         .filter(|id| !id.is_null())

@@ -1,23 +1,14 @@
 //! Rules for formulas that all CSV output of contests shares.
 
-use cli_base::{CommandResult, failure::Failure, report, ui::format_count};
-use contests::export::CsvWriter;
+use cli_base::failure::Failure;
 
-/// Refuses `--escape-formulas` for other formats, in which it would have no effect.
-pub fn check_escape_option(escapes_formulas: bool, is_csv: bool) -> CommandResult {
-    if escapes_formulas && !is_csv {
-        Err(Failure::usage("--escape-formulas applies only to CSV"))
-    } else {
-        Ok(())
-    }
-}
+use crate::options::FormulaOptions;
 
-/// Warns if the output has texts that a spreadsheet may run.
-pub fn warn_about_formulas(writer: &CsvWriter, escapes_formulas: bool) {
-    if writer.formulas > 0 && !escapes_formulas {
-        let texts = format_count(writer.formulas, "text");
-        report!(
-            "warning: a spreadsheet may run {texts} of this table as a formula; add --escape-formulas to prevent that"
-        );
+/// Returns true if texts that look like formulas are escaped. Refuses the option for other formats than CSV, in which it
+/// would have no effect.
+pub fn choose_escaping(options: FormulaOptions, is_csv: bool) -> Result<bool, Failure> {
+    if options.escape_formulas.is_some() && !is_csv {
+        return Err(Failure::usage("--escape-formulas applies only to CSV"));
     }
+    Ok(options.escape_formulas.unwrap_or(true))
 }

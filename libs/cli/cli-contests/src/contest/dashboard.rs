@@ -57,7 +57,17 @@ impl PanelColumn {
 }
 
 pub async fn run(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
-    let (_, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
+    let (contest, definition) =
+        check_answer(client, name, client.contest_defined(name).await).await?;
+    if let Some(owner) = contest.owner()
+        && definition.readers.is_empty()
+    {
+        cli_base::report!(
+            "note: only the tenant {owner} may read {name}; if Grafana's token belongs to another one, name that in the \
+             contest's `access.readers`"
+        );
+    }
+
     let dashboard = build_dashboard(&definition);
     let uid = build_uid(&definition.name);
     Ok(ui.print_result(&dashboard, uid, format_args!("{dashboard:#}"))?)

@@ -39,7 +39,8 @@ pub async fn delete(client: &Client, name: &str, is_confirmed: bool, ui: &mut Ui
     );
     if !is_confirmed {
         return Err(Failure::usage(format!("this would delete {name} for good: {content}")).hint(format_args!(
-            "confirm with --yes. To keep the ballots, first run `{{marea}} contest export {name} > {name}.ndjson`"
+            "confirm with --yes. To keep the ballots, first run `{{marea}} contest export {name} > {name}.ndjson`, with \
+             --with-hidden for hidden fields"
         )));
     }
     report!("deleting {name}: {content}");
@@ -136,7 +137,6 @@ async fn search_judge(
             contest,
             vec![("round".to_owned(), round)],
             usize::MAX,
-            false,
         );
         while let Some(rows) = pages.read_next().await? {
             for row in &rows {

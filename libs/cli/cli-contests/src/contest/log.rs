@@ -6,7 +6,7 @@ mod printer;
 use cli_base::{
     CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, report, ui::Ui,
 };
-use client::{Client, ROUND_PARAMETER, name_field_filter};
+use client::{Client, HIDDEN_PARAMETER, ROUND_PARAMETER, name_field_filter};
 use contests::{
     Definition, Round,
     export::{BallotTable, CURRENT, CsvWriter, ExportCheck, REMOVED},
@@ -16,7 +16,7 @@ use pages::Pages;
 use printer::Printer;
 use serde_json::{Map, Value, json};
 
-use super::csv::{check_escape_option, warn_about_formulas};
+use super::csv::choose_escaping;
 use crate::{
     cast::exported::REMOVED_COLUMN,
     options::{BallotLogOptions, ExportOptions, FileFormat},
@@ -28,25 +28,18 @@ const REVEALING_FILTERS: [&str; 5] = ["id", "voter", "since", "until", "cursor"]
 const COMMON_COLUMNS: [&str; 4] = ["id", "voter", "time", "verdict"];
 
 pub async fn log(client: &Client, options: &BallotLogOptions, ui: &mut Ui) -> CommandResult {
-    check_escape_option(options.escape_formulas, options.output.is_csv())?;
+    let escapes_formulas = choose_escaping(options.formulas, options.output.is_csv())?;
     let definition = read_definition(client, &options.contest).await?;
-    let is_secret = definition.as_ref().is_some_and(Definition::is_secret);
-    if is_secret {
+    if definition.as_ref().is_some_and(Definition::is_secret) {
         refuse_revealing_options(options, ui)?;
     }
     let filters = list_filters(options, definition.as_ref());
-    let mut pages = Pages::new(
-        client,
-        &options.contest,
-        filters,
-        options.limit(),
-        is_secret,
-    );
+    let mut pages = Pages::new(client, &options.contest, filters, options.limit());
     if options.output.is_csv() {
         let Some(definition) = &definition else {
-            return print_csv(&mut pages, None, options.escape_formulas, ui).await;
+            return print_csv(&mut pages, None, escapes_formulas, ui).await;
         };
-        return print_ballot_table(pages, definition, options.escape_formulas, ui).await;
+        return print_ballot_table(pages, definition, escapes_formulas, ui).await;
     }
     let mut printer = new_printer(definition.as_ref());
     while let Some(ballots) = pages.read_next().await? {
@@ -143,16 +136,24 @@ fn new_printer(definition: Option<&Definition>) -> Printer {
 }
 
 pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> CommandResult {
-    check_escape_option(options.escape_formulas, options.format == FileFormat::Csv)?;
-    let definition = read_definition(client, &options.contest).await?;
-    let is_secret = definition.as_ref().is_some_and(Definition::is_secret);
-    let mut pages = Pages::new(
-        client,
-        &options.contest,
-        select_round(options.round),
-        usize::MAX,
-        is_secret,
-    );
+    let escapes_formulas = choose_escaping(options.formulas, options.format == FileFormat::Csv)?;
+    let mut definition = read_definition(client, &options.contest).await?;
+    let mut parameters = select_round(options.round);
+    if options.with_hidden {
+        parameters.push((HIDDEN_PARAMETER.to_owned(), true.to_string()));
+        let secret = || {
+            Failure::usage(format!(
+                "the vote `{}` is secret, so nobody gets its hidden fields",
+                options.contest
+            ))
+            .hint("leave out --with-hidden")
+        };
+        definition = definition
+            .map(|definition| definition.show_hidden().ok_or_else(secret))
+            .transpose()?;
+    }
+
+    let mut pages = Pages::new(client, &options.contest, parameters, usize::MAX);
     pages.check = definition.as_ref().map(ExportCheck::new);
 
     match options.format {
@@ -160,7 +161,7 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
             print_csv(
                 &mut pages,
                 definition.as_ref().map(exported_columns),
-                options.escape_formulas,
+                escapes_formulas,
                 ui,
             )
             .await?;
@@ -226,15 +227,13 @@ async fn print_ballot_table(
     escapes_formulas: bool,
     ui: &mut Ui,
 ) -> CommandResult {
-    let mut table = BallotTable::new(definition, escapes_formulas);
+    let table = BallotTable::new(definition, escapes_formulas);
     // Printed with the first page, so that a refused request prints nothing.
     let mut text = table.format_heading();
     while let Some(ballots) = pages.read_next().await? {
-        text.extend(ballots.iter().filter_map(|ballot| table.add_ballot(ballot)));
+        text.extend(ballots.iter().map(|ballot| table.format_ballot(ballot)));
         ui.print_text(&std::mem::take(&mut text))?;
     }
-    ui.print_text(&table.finish().collect::<String>())?;
-    warn_about_formulas(&table.writer, escapes_formulas);
     Ok(())
 }
 
@@ -269,12 +268,12 @@ async fn print_csv(
     escapes_formulas: bool,
     ui: &mut Ui,
 ) -> CommandResult {
-    let mut writer = CsvWriter::new(escapes_formulas);
+    let writer = CsvWriter::new(escapes_formulas);
     let mut is_first = true;
     while let Some(mut ballots) = pages.read_next().await? {
         ballots
             .iter_mut()
-            .for_each(|ballot| format_texts(ballot, &mut writer));
+            .for_each(|ballot| format_texts(ballot, writer));
         let rows: Vec<_> = ballots.iter().map(flatten_ballot).collect();
         let columns: &[String] = known.get_or_insert_with(|| order_columns(&rows, &[]));
         let heading = std::mem::take(&mut is_first).then(|| columns.to_vec());
@@ -285,12 +284,11 @@ async fn print_csv(
             ui.print_line(csv_line(cells.iter().map(String::as_str)))?;
         }
     }
-    warn_about_formulas(&writer, escapes_formulas);
     Ok(())
 }
 
 /// Passes every text of a ballot through the writer. Negative numbers are no formulas, and stay as they are.
-fn format_texts(values: &mut Map<String, Value>, writer: &mut CsvWriter) {
+fn format_texts(values: &mut Map<String, Value>, writer: CsvWriter) {
     for value in values.values_mut() {
         match value {
             Value::String(text) => *text = writer.format_text(text),

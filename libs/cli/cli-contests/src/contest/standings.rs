@@ -14,15 +14,12 @@ use client::Client;
 use contests::{
     chart::BarScale,
     export::CsvWriter,
-    standings::{MAX_REQUESTED_ROWS, Ranking, RankingKind, RowValue, Standings},
+    standings::{MAX_REQUESTED_ROWS, Ranking, RankingKind, RowValue, Standings, WITHHELD_REASON},
 };
 use document::amounts::{choose_form, format_count};
 use unicode_width::UnicodeWidthStr as _;
 
-use super::{
-    csv::{check_escape_option, warn_about_formulas},
-    show::state_tone,
-};
+use super::{csv::choose_escaping, show::state_tone};
 use crate::{options::StandingsOptions, requests::contest_failure};
 
 #[cfg(test)]
@@ -34,7 +31,7 @@ const MAX_BAR_LENGTH: f64 = 30.0;
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
 
 pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> CommandResult {
-    check_escape_option(options.escape_formulas, options.output.is_csv())?;
+    choose_escaping(options.formulas, options.output.is_csv())?;
     if options.watch && options.output.is_csv() {
         return Err(Failure::usage("CSV is one table, and cannot show changes")
             .hint("leave out --watch, or use -o json"));
@@ -129,6 +126,20 @@ fn print_standings(
         return Ok(());
     }
     let tally = options.tally.as_deref().unwrap_or(&standings.board);
+    if standings.is_concealed() {
+        let message = format!(
+            "the standings of {} are hidden from other tenants than its own",
+            standings.contest
+        );
+        if options.watch {
+            return Ok(ui.print_line(message)?);
+        }
+        return Err(Failure::failed(message));
+    }
+    if standings.withheld.iter().any(|name| name == tally) {
+        return Err(Failure::failed(format!("{tally}: {WITHHELD_REASON}")));
+    }
+
     let ranking = standings.tallies.get(tally).ok_or_else(|| {
         let known = standings
             .tallies
@@ -144,7 +155,7 @@ fn print_standings(
         if standings.lost > 0 {
             report!("warning: {}", super::loss::describe_loss(standings.lost));
         }
-        return print_csv(ranking, options.escape_formulas, ui);
+        return print_csv(ranking, choose_escaping(options.formulas, true)?, ui);
     }
     if ui.format == OutputFormat::Name {
         report_warnings(ranking);
@@ -171,9 +182,7 @@ fn print_standings(
 }
 
 fn print_csv(ranking: &Ranking, escapes_formulas: bool, ui: &mut Ui) -> CommandResult {
-    let mut writer = CsvWriter::new(escapes_formulas);
-    ui.print_text(&writer.format_ranking(ranking))?;
-    warn_about_formulas(&writer, escapes_formulas);
+    ui.print_text(&CsvWriter::new(escapes_formulas).format_ranking(ranking))?;
     report_warnings(ranking);
     Ok(())
 }

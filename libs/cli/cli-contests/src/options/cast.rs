@@ -19,7 +19,7 @@ pub struct CastOptions {
     /// How to read the file.
     #[command(flatten)]
     pub reading: ReadingOptions,
-    /// Rows to cast if the file was cast before and has changed since.
+    /// Rows to cast if the file, or one with the same rows, was cast before.
     #[arg(long, value_enum, value_name = "WHICH")]
     pub rows: Option<RowSelection>,
     /// Write refused rows to this new file, to be corrected and cast.
@@ -55,6 +55,6 @@ pub struct ReadingOptions {
 pub enum RowSelection {
     /// Only rows that were not accepted in an earlier cast of this file.
     New,
-    /// Every row. If the file has changed, rows that were cast before count again.
+    /// Every row, as another ballot. Only an unchanged file with its journal does not count again.
     All,
 }

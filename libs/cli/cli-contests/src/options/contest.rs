@@ -230,9 +230,9 @@ pub struct StandingsOptions {
     /// Output format.
     #[command(flatten)]
     pub output: CsvOutput,
-    /// In CSV, put an apostrophe before texts that a spreadsheet would run as formulas.
-    #[arg(long)]
-    pub escape_formulas: bool,
+    /// Treatment of texts in CSV.
+    #[command(flatten)]
+    pub formulas: FormulaOptions,
 }
 
 impl StandingsOptions {
@@ -246,12 +246,22 @@ impl StandingsOptions {
     }
 }
 
+/// Options for texts in CSV.
+#[derive(Debug, Clone, Copy, Args)]
+pub struct FormulaOptions {
+    /// In CSV, put an apostrophe before texts that a spreadsheet would run as formulas; `cast` removes it. Use `=false`
+    /// only for programs [default: true].
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub escape_formulas: Option<bool>,
+}
+
 /// Options of `contest log`.
 #[derive(Debug, Args)]
 pub struct BallotLogOptions {
     /// Name of the contest.
     pub contest: String,
-    /// Only ballots with these field values.
+    /// Only ballots that count for these values, also under an earlier name or among several choices. A field may be
+    /// named like its column.
     #[arg(value_name = "FIELD=VALUE", value_parser = parse_pair)]
     pub filters: Vec<(String, String)>,
     /// Round to show, from 1; `contest clear` starts the next one [default: the current one].
@@ -272,9 +282,9 @@ pub struct BallotLogOptions {
     /// Output format.
     #[command(flatten)]
     pub output: CsvOutput,
-    /// In CSV, put an apostrophe before texts that a spreadsheet would run as formulas.
-    #[arg(long)]
-    pub escape_formulas: bool,
+    /// Treatment of texts in CSV.
+    #[command(flatten)]
+    pub formulas: FormulaOptions,
 }
 
 impl BallotLogOptions {
@@ -299,9 +309,13 @@ pub struct ExportOptions {
     /// Format of the ballots.
     #[arg(long, value_enum, default_value_t)]
     pub format: FileFormat,
-    /// In CSV, put an apostrophe before texts that a spreadsheet would run as formulas.
+    /// Add the hidden fields and voters, for example to write to a winner. Needs the scope `contests` or `admin`, and is
+    /// recorded in the audit log. Not in a secret vote.
     #[arg(long)]
-    pub escape_formulas: bool,
+    pub with_hidden: bool,
+    /// Treatment of texts in CSV.
+    #[command(flatten)]
+    pub formulas: FormulaOptions,
 }
 
 /// Options of `vote` and `score`.

@@ -29,7 +29,8 @@ pub(super) async fn check_services(
     let contest = contests.as_ref().ok().and_then(|all| all.first());
     let selection = BoardSelection::default();
     let log = async {
-        let ballots = client.ballots(&contest?.name, &[("limit", "1")]);
+        // Without an id, a secret vote would send its whole log.
+        let ballots = client.ballots(&contest?.name, &[("id", "doctor")]);
         Some(limit_time(client, ballots).await.map(drop))
     };
     let (log, votes, rules, board) = tokio::join!(

@@ -6,7 +6,8 @@ use contests::{
 
 use super::*;
 
-/// Returns the text of the screen of a closed contest, and its HTML. A choice without votes has no counter.
+/// Returns the text of the screen of a closed contest, and its HTML. A choice without votes has no counter, and a
+/// negative number stands for struck ballots.
 fn show(votes: &[(&str, i64)], revealed_from: Option<u64>) -> (String, String) {
     let choices = votes
         .iter()
@@ -27,7 +28,10 @@ fn show(votes: &[(&str, i64)], revealed_from: Option<u64>) -> (String, String) {
         counters,
         ..Counts::default()
     };
-    counts.totals.counted = votes.iter().map(|(_, count)| count.unsigned_abs()).sum();
+    for (_, count) in votes {
+        counts.totals.counted += count.max(&0).unsigned_abs();
+        counts.totals.struck += count.min(&0).unsigned_abs();
+    }
     let status = StandingsStatus {
         settled: true,
         revealed_from,
@@ -85,4 +89,12 @@ fn a_tie_of_long_names_leaves_the_names_to_the_bars() {
         text,
         format!("Tie 1. {one} 2 50 % 1. {other} 2 50 % Votes 4")
     );
+}
+
+#[test]
+fn nobody_voted_is_said_only_without_any_ballot() {
+    let (empty, _) = show(&[("Luna", 0), ("Sol", 0)], Some(1));
+    assert!(empty.starts_with("Nobody voted"), "{empty}");
+    let (struck, _) = show(&[("Luna", -2), ("Sol", 0)], Some(1));
+    assert!(struck.starts_with("No winner"), "{struck}");
 }

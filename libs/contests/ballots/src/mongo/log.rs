@@ -17,6 +17,11 @@ use crate::{BallotCounts, Error, LogPage, LogQuery, LoggedBallot};
 /// minute.
 const SERVER_DELETION_MS: i64 = 3_600 * 1_000;
 
+/// Maximum number of rows that one page reads, if the server cannot apply all filters.
+const MAX_SCANNED_ROWS: usize = 20_000;
+/// Number of rows per response of the server: the largest page, and one more.
+const ROWS_PER_RESPONSE: u32 = 1_001;
+
 /// Reads one page after `start`, and one more row to know whether another follows.
 pub(super) fn query_log<'a>(
     store: &'a Store,
@@ -30,7 +35,16 @@ pub(super) fn query_log<'a>(
             None => None,
         };
         let order = doc! { "contest": 1, "time": -1, "_id": -1 };
-        let limit = i64::try_from(query.limit).unwrap_or(i64::MAX);
+        let is_filtered_by_server = query
+            .fields
+            .iter()
+            .all(|filter| filter.list_values().is_some());
+        let max_rows = if is_filtered_by_server {
+            query.limit
+        } else {
+            MAX_SCANNED_ROWS
+        };
+        let limit = i64::try_from(max_rows).unwrap_or(i64::MAX);
         let keys = match &query.id {
             Some(id) => Some(list_row_ids(store, contest, id).await?),
             None => None,
@@ -42,17 +56,25 @@ pub(super) fn query_log<'a>(
             .find(build_filter(contest, query, keys, after))
             .sort(order)
             .limit(limit.saturating_add(1))
+            .batch_size(ROWS_PER_RESPONSE)
             .max_time(OPERATION_TIMEOUT)
             .await?;
+
         let mut page = LogPage::default();
         let mut last = None;
+        let mut scanned = 0;
         while let Some(document) = found.try_next().await? {
-            if page.rows.len() == query.limit {
+            if page.rows.len() == query.limit || scanned == max_rows {
                 page.next = last;
                 break;
             }
             last = Some(LogPosition::from_document(&document)?.to_cursor());
-            page.rows.push(read_row(&document)?);
+            scanned += 1;
+
+            let row = read_row(&document)?;
+            if query.fields.iter().all(|filter| row.passes(filter)) {
+                page.rows.push(row);
+            }
         }
         Ok(page)
     })
@@ -145,12 +167,15 @@ fn build_filter(
     after: Option<Document>,
 ) -> Document {
     let mut all = vec![doc! { "contest": contest }];
-    for (name, value) in &query.fields {
-        let value = match value {
-            ExpectedValue::Text(text) => match_spellings(text),
-            ExpectedValue::Integer(number) => doc! { "$eq": *number },
+    for filter in &query.fields {
+        let Some(values) = filter.list_values() else {
+            continue;
         };
-        all.push(doc! { format!("fields.{name}"): value });
+        let values = values.into_iter().map(|value| match value {
+            ExpectedValue::Text(text) => Bson::from(text),
+            ExpectedValue::Integer(number) => Bson::from(number),
+        });
+        all.push(doc! { format!("fields.{}", filter.name()): { "$in": Vec::from_iter(values) } });
     }
     all.extend(keys.map(|keys| doc! { "_id": { "$in": keys } }));
     all.extend(

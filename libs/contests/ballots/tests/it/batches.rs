@@ -7,6 +7,7 @@ use bytes::Bytes;
 use contests::{
     Ballot, BallotVerdict, Batch, Definition, FieldValue, LedgerEntry,
     batch::{BatchHeader, append_single_ballot},
+    definition::FieldFilter,
 };
 use jiff::Timestamp;
 use testkit::until;
@@ -21,6 +22,13 @@ pub fn contest(voters: &str) -> Definition {
          tallies:\n  names: {{by: [name]}}\n{voters}"
     );
     Definition::parse(&file).expect("a contest")
+}
+
+/// Returns the filters for one value of a field of [`contest`].
+pub fn filter_by(field: &str, value: &str) -> Vec<FieldFilter> {
+    let definition = contest("");
+    let position = definition.field_position(field).expect("a field");
+    vec![FieldFilter::parse(&definition.fields[position], value).expect("a value")]
 }
 
 /// A batch to log, built ballot by ballot.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ballots::{BallotLog, LogPage, LogQuery};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
-use contests::{FieldValue, definition::ExpectedValue};
+use contests::{Definition, FieldValue, definition::FieldFilter};
 use jiff::Timestamp;
 use uuid::Uuid;
 
@@ -75,7 +75,7 @@ pub async fn a_ballot_is_found_by_its_id_for_every_tenant(log: Store) {
     );
     assert!(query_log(&log, by("nobody's")).await.rows.is_empty());
     let elsewhere = LogQuery {
-        fields: vec![("name".to_owned(), ExpectedValue::Text("y".into()))],
+        fields: crate::batches::filter_by("name", "y"),
         ..by("same")
     };
     assert!(query_log(&log, elsewhere).await.rows.is_empty());
@@ -225,19 +225,41 @@ pub async fn the_log_is_filtered_by_fields_voter_id_and_time(log: Store) {
     early.insert(&*log).await;
     late.insert(&*log).await;
     let field = |name: &str, value| LogQuery {
-        fields: vec![(name.to_owned(), value)],
+        fields: crate::batches::filter_by(name, value),
         ..all()
     };
-    assert_eq!(
-        ids(&query_log(&log, field("name", ExpectedValue::Text("x".into()))).await),
-        ["c", "a"]
-    );
-    assert_eq!(
-        ids(&query_log(&log, field("rank", ExpectedValue::Integer(3))).await).len(),
-        3
-    );
-    assert!(ids(&query_log(&log, field("rank", ExpectedValue::Integer(4))).await).is_empty());
-    assert!(ids(&query_log(&log, field("rank", ExpectedValue::Text("3".into()))).await).is_empty());
+    assert_eq!(ids(&query_log(&log, field("name", "x")).await), ["c", "a"]);
+    assert_eq!(ids(&query_log(&log, field("rank", "3")).await).len(), 3);
+    assert!(ids(&query_log(&log, field("rank", "4")).await).is_empty());
+    assert!(ids(&query_log(&log, field("rank", "")).await).is_empty());
+
+    // Rows of a later revision, each read in pages of one ballot.
+    for (keys, wanted, expected) in [
+        ("renamed: {x: z}", "z", &["c", "a"][..]),
+        ("ignore_case: true", "X", &["c", "a"]),
+        ("values: [x, y], max_choices: 2", "y", &["b"]),
+    ] {
+        let file = format!(
+            "{{name: c, title: C, kind: votes, fields: {{name: {{type: string, {keys}}}}}, tallies: {{t: {{by: [name]}}}}}}"
+        );
+        let later = Definition::parse(&file).expect("a contest");
+        let mut query = LogQuery {
+            fields: vec![FieldFilter::parse(&later.fields[0], wanted).expect("a text")],
+            limit: 1,
+            ..all()
+        };
+        let mut found = Vec::new();
+        loop {
+            let page = query_log(&log, query.clone()).await;
+            found.extend(page.rows.into_iter().map(|row| row.id));
+            query.cursor = page.next;
+            if query.cursor.is_none() {
+                break;
+            }
+        }
+        assert_eq!(found, expected, "{keys}");
+    }
+
     assert_eq!(
         ids(&query_log(
             &log,

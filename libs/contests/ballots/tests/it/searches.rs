@@ -6,7 +6,6 @@ use std::{
 };
 
 use ballots::{BallotLog, LogQuery, mongo::MongoBallots};
-use contests::definition::ExpectedValue;
 use futures::future::{join, join_all};
 use testkit::Mongo;
 use tokio::{
@@ -73,7 +72,7 @@ async fn ballots_are_counted_during_many_slow_searches() {
         .await;
 
     let nobody = LogQuery {
-        fields: vec![("name".into(), ExpectedValue::Text("nobody".into()))],
+        fields: crate::batches::filter_by("name", "nobody"),
         limit: 10,
         ..LogQuery::default()
     };

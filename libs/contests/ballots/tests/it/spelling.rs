@@ -4,10 +4,7 @@
 use std::sync::Arc;
 
 use ballots::{BallotLog, LogQuery, embedded::EmbeddedBallots, mongo::MongoBallots};
-use contests::{
-    BallotVerdict::{Counted, OverLimit},
-    definition::ExpectedValue,
-};
+use contests::BallotVerdict::{Counted, OverLimit};
 use embedded::{Database, rusqlite::params};
 use futures::future::join_all;
 use mongodb::{
@@ -89,7 +86,7 @@ pub async fn a_search_finds_every_spelling(log: Store) {
         ids.sort();
         ids.concat()
     };
-    let named = |name: &str| vec![("name".to_owned(), ExpectedValue::Text(name.to_owned()))];
+    let named = |name: &str| crate::batches::filter_by("name", name);
     for name in [COMPOSED, DECOMPOSED] {
         assert_eq!(
             found(LogQuery {

@@ -173,16 +173,24 @@ pub(super) fn to_json(definition: &Definition) -> String {
         open: open_json(definition.open),
         hidden: &definition.hidden,
         retention: definition.retention.map(duration::format),
-        access: Option::into_iter(definition.tokens.then_some(("tokens", true.into())))
-            .chain(
-                definition
-                    .per_address
-                    .map(|limit| ("per_address", limit.into())),
-            )
-            .collect(),
+        access: access_json(definition),
         audience: definition.audience,
     };
     serde_json::to_string(&document).expect("a definition has text keys only")
+}
+
+fn access_json(definition: &Definition) -> BTreeMap<&'static str, Value> {
+    let mut access = BTreeMap::new();
+    if definition.tokens {
+        access.insert("tokens", true.into());
+    }
+    if let Some(limit) = definition.per_address {
+        access.insert("per_address", limit.into());
+    }
+    if !definition.readers.is_empty() {
+        access.insert("readers", definition.readers.clone().into());
+    }
+    access
 }
 
 fn field_json(field: &BallotField) -> FieldJson<'_> {

@@ -7,16 +7,18 @@ use document::{Reader, Root, YamlMap, YamlValue};
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    BallotField, ContestKind, ContestRevision, Definition, MAX_FILE_BYTES, MAX_TITLE_LENGTH,
-    OpenPeriod, RESERVED_NAME, canonical, is_contest_name,
+    ContestKind, ContestRevision, Definition, MAX_FILE_BYTES, MAX_TITLE_LENGTH, OpenPeriod,
+    RESERVED_NAME, canonical, is_contest_name,
 };
 
 mod fields;
+mod privacy;
 mod routes;
 mod tallies;
 mod voters;
 
 use fields::read_fields;
+use privacy::{check_hidden_rankings, read_hidden_names, read_readers};
 use routes::{Routes, read_routes};
 use tallies::{find_tally, read_tallies};
 use voters::{read_access, read_audience, read_voter_rules};
@@ -37,6 +39,13 @@ const TOP_LEVEL_KEYS: [&str; 13] = [
     "audience",
 ];
 
+/// Where a definition comes from. Stored ones must open, so some rules apply only to files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    File,
+    Store,
+}
+
 impl Definition {
     /// Parses a contest's file of at most 64 KiB.
     ///
@@ -51,7 +60,7 @@ impl Definition {
     /// # Errors
     /// As for [`Definition::parse`].
     pub fn parse_with_warnings(text: &str) -> Result<(Self, Vec<Problem>), Vec<Problem>> {
-        check_document(&document::parse(text, MAX_FILE_BYTES)?, &[RESERVED_NAME])
+        check_document(&document::parse(text, MAX_FILE_BYTES)?, Origin::File)
     }
 
     /// Parses the JSON of [`Definition::canonical_json`]. Its size has no limit, because it can be much larger than the
@@ -61,7 +70,7 @@ impl Definition {
     /// As for [`Definition::parse`].
     pub fn parse_canonical_json(json: &str) -> Result<Self, Vec<Problem>> {
         let yaml = escape_unprintable(json);
-        check_document(&document::parse(&yaml, yaml.len())?, &[])
+        check_document(&document::parse(&yaml, yaml.len())?, Origin::Store)
             .map(|(definition, _warnings)| definition)
     }
 }
@@ -83,13 +92,10 @@ fn escape_unprintable(json: &str) -> Cow<'_, str> {
     Cow::Owned(json.chars().map(escape).collect())
 }
 
-/// Returns the definition and its warnings, or all problems. The contest must not have one of the `reserved` names.
-fn check_document(
-    root: &Root,
-    reserved: &[&str],
-) -> Result<(Definition, Vec<Problem>), Vec<Problem>> {
+/// Returns the definition and its warnings, or all problems.
+fn check_document(root: &Root, origin: Origin) -> Result<(Definition, Vec<Problem>), Vec<Problem>> {
     let mut reader = Reader::default();
-    let parsed = read_definition(&mut reader, &YamlValue::root(root), reserved);
+    let parsed = read_definition(&mut reader, &YamlValue::root(root), origin);
     match parsed {
         Some(definition) if !reader.problems.iter().any(Problem::is_error) => {
             Ok((add_revision(definition), reader.into_problems()))
@@ -110,10 +116,10 @@ fn add_revision(mut definition: Definition) -> Definition {
 fn read_definition(
     reader: &mut Reader,
     root: &YamlValue<'_>,
-    reserved: &[&str],
+    origin: Origin,
 ) -> Option<Definition> {
     let map = reader.map(root, &TOP_LEVEL_KEYS)?;
-    let name = read_name(reader, &map, reserved);
+    let name = read_name(reader, &map, origin);
     let title = read_title(reader, &map);
     let kind = read_kind(reader, &map);
     let open = read_open_period(reader, &map);
@@ -136,12 +142,14 @@ fn read_definition(
         let message = "`by` would show hidden standings in the metrics of the queues; remove it, or use `standings: live`";
         reader.report_problem(at, "contradiction", message);
     }
-    Some(Definition {
+
+    let definition = Definition {
         voters: read_voter_rules(reader, &map, &fields, audience),
         open,
         hidden: read_hidden_names(reader, &map, &fields),
         retention,
         tokens,
+        readers: read_readers(reader, &map),
         audience,
         per_address,
         title: title?,
@@ -155,10 +163,15 @@ fn read_definition(
         lanes,
         revision: ContestRevision(0),
         canonical: String::new(),
-    })
+    };
+    // After an error, tallies may refer to fields or tallies that are missing.
+    if origin == Origin::File && !reader.problems.iter().any(Problem::is_error) {
+        check_hidden_rankings(reader, &map, &definition);
+    }
+    Some(definition)
 }
 
-fn read_name<'n>(reader: &mut Reader, map: &YamlMap<'n>, reserved: &[&str]) -> Option<&'n str> {
+fn read_name<'n>(reader: &mut Reader, map: &YamlMap<'n>, origin: Origin) -> Option<&'n str> {
     let Some(at) = map.get("name") else {
         return reader.report_missing(
             map,
@@ -172,7 +185,7 @@ fn read_name<'n>(reader: &mut Reader, map: &YamlMap<'n>, reserved: &[&str]) -> O
         reader.report_problem(at, "not_a_name", message);
         return None;
     }
-    if reserved.contains(&name) {
+    if origin == Origin::File && name == RESERVED_NAME {
         reader.report_problem(
             at,
             "reserved",
@@ -241,34 +254,4 @@ fn read_open_period(reader: &mut Reader, map: &YamlMap<'_>) -> OpenPeriod {
         reader.report_problem(at, "contradiction", "expected a time after `from`");
     }
     OpenPeriod { from, to }
-}
-
-fn read_hidden_names(
-    reader: &mut Reader,
-    map: &YamlMap<'_>,
-    fields: &[BallotField],
-) -> Vec<String> {
-    let Some(items) = map.get("hidden").and_then(|at| reader.list(at)) else {
-        return vec![];
-    };
-    let mut hidden = Vec::new();
-    for at in &items {
-        let Some(name) = reader.text(at) else {
-            continue;
-        };
-        if name != "voter" && fields.iter().all(|f| f.name != name) {
-            let known = fields
-                .iter()
-                .map(|field| field.name.as_str())
-                .chain(["voter"]);
-            let suggestion = document::format_suggestion(name, known);
-            let message =
-                format!("`{name}` is neither a field of this contest nor `voter`{suggestion}");
-            reader.report_problem(at, "unknown_field", message);
-        } else if !hidden.iter().any(|h| h == name) {
-            hidden.push(name.to_owned());
-        }
-    }
-    hidden.sort();
-    hidden
 }

@@ -192,8 +192,13 @@ impl<'d> ExportCheck<'d> {
             .map(|(_, field)| format!("`{}`", field.name))
             .collect();
         if !needed.is_empty() {
+            let remedy = if definition.is_secret() {
+                ""
+            } else {
+                "; add --with-hidden"
+            };
             obstacles.push(format!(
-                "it lacks hidden fields that ballots or rankings need: {}",
+                "it lacks hidden fields that ballots need: {}{remedy}",
                 needed.join(", ")
             ));
         } else if self.invalid > 0 {

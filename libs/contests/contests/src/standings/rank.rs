@@ -131,6 +131,10 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
         let tallies = definition.tallies.iter().enumerate();
         let wanted =
             tallies.filter(|(_, tally)| filter.tally.is_none_or(|name| name == tally.name));
+        // Only a stored contest can have such tallies; a new file is refused.
+        let (withheld, wanted): (Vec<_>, Vec<_>) =
+            wanted.partition(|(_, tally)| definition.find_ranked_secret(tally).is_some());
+
         Standings {
             contest: definition.name.clone(),
             title: definition.title.clone(),
@@ -144,7 +148,12 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
             version: status.version,
             totals: self.read_counts().0,
             board: definition.tallies[definition.board].name.clone(),
+            withheld: withheld
+                .iter()
+                .map(|(_, tally)| tally.name.clone())
+                .collect(),
             tallies: wanted
+                .into_iter()
                 .map(|(index, tally)| (tally.name.clone(), self.select_rows(index, filter)))
                 .collect(),
             round: status.round,

@@ -119,6 +119,11 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     ),
     code(
         403,
+        "standings-hidden",
+        "While the standings are hidden, only the contest's tenant and administrators read its ballots.",
+    ),
+    code(
+        403,
         "missing-scope",
         "The token lacks the scope that `detail` names.",
     ),
@@ -214,6 +219,11 @@ pub const ERROR_CODES: &[ErrorCode] = &[
         409,
         "objects-not-kept",
         "The objects need the task's servers, or a deletion of the other kind is in progress.",
+    ),
+    code(
+        409,
+        "other-cast",
+        "Another cast has this number. List the casts again.",
     ),
     code(
         409,

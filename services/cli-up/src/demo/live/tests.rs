@@ -44,6 +44,7 @@ fn standings(tally: &str, rows: Vec<RankingRow>, counted: u64) -> Standings {
         round: contests::Round::FIRST,
         hidden: false,
         reveal: None,
+        withheld: vec![],
     }
 }
 

@@ -4,11 +4,11 @@ use axum::{
     body::Body,
     extract::{Path, Query},
     http::header,
-    response::{IntoResponse as _, Response},
+    response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Error, LogPage, ROUND_PARAMETER};
 use contests::{
-    Definition, Round,
+    Round,
     export::{BallotTable, CsvWriter},
 };
 use futures::{
@@ -23,8 +23,6 @@ use crate::{error::PageError, session::PageReader};
 const BYTE_ORDER_MARK: char = '\u{feff}';
 /// Ballots per request: the most that the API returns.
 const PAGE_SIZE: &str = "1000";
-/// Sorted ballots per part of the response.
-const LINES_PER_PART: usize = 1_000;
 
 /// Parts of a response, or of its source.
 type Parts<T> = BoxStream<'static, Result<T, Error>>;
@@ -50,9 +48,10 @@ pub async fn send_ranking(
         .collect();
     let standings = reader.client.standings(&name, &query).await?;
     let tally = asked.tally.as_ref().unwrap_or(&standings.board);
-    let ranking = standings.tallies.get(tally).ok_or_else(|| Error::Name {
-        name: tally.clone(),
-    })?;
+    let Some(ranking) = standings.tallies.get(tally) else {
+        // That page says why the ranking is not shown.
+        return Ok(Redirect::to(&format!("/standings/{}", standings.contest)).into_response());
+    };
 
     // A table has no room for a warning.
     let subject = if ranking.list_warnings().is_empty() {
@@ -85,16 +84,14 @@ pub async fn send_ballots(
         BallotTable::new(&definition, true).format_heading()
     );
     let file_name = name_file(&definition.name, asked.round, "ballots");
-    let pages = log.stream_pages(first);
-    let lines = if definition.is_secret() {
-        stream::once(sort_ballots(definition, pages))
-            .try_flatten()
-            .boxed()
-    } else {
-        pages
-            .map_ok(move |page| add_page(&mut BallotTable::new(&definition, true), &page))
-            .boxed()
-    };
+    let lines = log.stream_pages(first).map_ok(move |page| {
+        let table = BallotTable::new(&definition, true);
+        String::from_iter(
+            page.ballots
+                .iter()
+                .map(|ballot| table.format_ballot(ballot)),
+        )
+    });
     let lines = lines.inspect_err(|error| tracing::warn!(%error, "download of ballots aborted"));
     Ok(send_file(
         &file_name,
@@ -153,29 +150,6 @@ impl LogReader {
         let next = page.next.clone();
         Ok(Some((page, next)))
     }
-}
-
-/// Adds ballots to a table, and returns the lines that can be sent at once.
-fn add_page(table: &mut BallotTable<'_>, page: &LogPage) -> String {
-    page.ballots
-        .iter()
-        .filter_map(|ballot| table.add_ballot(ballot))
-        .collect()
-}
-
-/// Reads all ballots of a secret contest, and returns their lines in an order that identifies no voter.
-async fn sort_ballots(
-    definition: Definition,
-    mut pages: Parts<LogPage>,
-) -> Result<Parts<String>, Error> {
-    let mut table = BallotTable::new(&definition, true);
-    while let Some(page) = pages.try_next().await? {
-        add_page(&mut table, &page);
-    }
-    Ok(stream::iter(table.finish())
-        .chunks(LINES_PER_PART)
-        .map(|lines| Ok(lines.concat()))
-        .boxed())
 }
 
 /// Sends a whole table as a file. The name has no extension, and consists of names that the API has accepted.

@@ -19,15 +19,17 @@ fn accept_all(body: &str) -> (u16, Value) {
     )
 }
 
-/// Casts a file to a scripted server whose log has every ballot already.
+/// Casts a file to a scripted server. If the file is called `day-2`, the log has every ballot already.
 fn cast(name: &str, text: &str, more: &[&str], post: fn(&str) -> (u16, Value)) -> Ran {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join(name), text).expect("written");
+    let is_logged = name.starts_with("day-2");
     let fake = Fake::start(move |(what, body): &Asked, _| {
         let (status, answer) = match what.as_str() {
             "GET /contests/bands" => (200, contest()),
             "POST /contests/bands/ballots" => post(body),
-            _ => (200, json!({ "ballots": [{ "id": "x" }] })),
+            _ if is_logged => (200, json!({ "ballots": [{ "id": "x" }] })),
+            _ => (200, json!({ "ballots": [] })),
         };
         (status, answer.to_string())
     });
@@ -58,11 +60,13 @@ fn problems_in_a_json_array_name_the_position_of_the_ballot() {
 }
 
 #[test]
-fn other_ballots_with_the_same_content_need_ids() {
-    let advice = "if these are other ballots, add a column `id`";
+fn a_file_that_only_the_log_knows_needs_a_choice_of_rows_or_ids() {
+    let advice = "If they are other ballots, add `--rows all`";
     let ran = cast("day-2.ndjson", BALLOT, &[], accept_all);
     assert!(
-        ran.err.contains("day-2.ndjson was cast before") && ran.err.contains(advice),
+        ran.code == 2
+            && ran.err.contains("day-2.ndjson was cast before")
+            && ran.err.contains(advice),
         "{}",
         ran.err
     );

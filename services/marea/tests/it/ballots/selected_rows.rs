@@ -199,7 +199,7 @@ fn rows_that_were_cast_without_an_id_need_a_choice_after_they_got_one() {
 }
 
 #[test]
-fn a_corrected_row_that_had_been_accepted_counts_in_both_versions_and_a_note_says_so() {
+fn a_corrected_row_that_had_been_accepted_is_not_sent_while_its_first_version_counts() {
     let scene = FileAndServer::new(&[]);
     let write = |rank: u8| {
         scene.write(&format!(
@@ -211,14 +211,15 @@ fn a_corrected_row_that_had_been_accepted_counts_in_both_versions_and_a_note_say
     write(4);
     let stopped = scene.cast(&[]);
     assert!(
-        stopped.code == 2 && stopped.err.contains("and still count: 1\n"),
+        stopped.code == 2 && stopped.err.contains("unless they are struck: 1\n"),
         "{}",
         stopped.err
     );
     let ran = scene.cast(&["--rows", "new"]);
-    assert_eq!(
-        (ran.out.as_str(), scene.counted()),
-        ("accepted 1, rejected 0 (1 was cast before)\n", 3)
+    assert_eq!((ran.code, scene.counted()), (2, 2));
+    assert!(
+        ran.err.contains("contest strike bands --ballot"),
+        "{}",
+        ran.err
     );
-    assert!(ran.err.contains("and still count: 1\n"), "{}", ran.err);
 }

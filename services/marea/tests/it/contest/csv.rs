@@ -7,34 +7,41 @@ const NOTES: &str = "fields: {pie: {type: string}, mood: {type: integer, min: -5
 tallies: {pies: {by: [pie]}, moods: {by: [pie], sum: mood}}\nboard: pies\n";
 
 #[test]
-fn a_formula_is_escaped_on_request_and_otherwise_gets_a_warning() {
+fn a_formula_is_text_in_every_table_and_is_cast_back_unchanged() {
     let live = Live::with_contest(NOTES);
     ok(live.run("vote fair pie==1+1 mood=-2"));
-    live.rank(1);
-    live.wait_for("contest log fair", |ran| ran.out.contains("=1+1"));
+    ok(live.run("vote fair pie='@home;-x mood=1"));
+    let ranking = live.rank(2);
+
     for command in [
         "standings fair --tally moods -o csv",
         "log fair -o csv",
         "export fair --format csv",
     ] {
-        let plain = live.run(&format!("contest {command}"));
+        let table = ok(live.run(&format!("contest {command}")));
         assert!(
-            plain.out.contains("=1+1,-2") && !plain.out.contains('\''),
-            "{command}: {}",
-            plain.out
+            table.contains("'=1+1,-2") && table.contains("''@home;'-x,1"),
+            "{table}"
         );
-        assert!(
-            plain.err.contains("--escape-formulas"),
-            "{command}: {}",
-            plain.err
+        assert_eq!(
+            ok(live.run(&format!("contest {command} --escape-formulas"))),
+            table
         );
-        let escaped = live.run(&format!("contest {command} --escape-formulas"));
-        assert!(
-            escaped.out.contains("'=1+1,-2") && escaped.err.is_empty(),
-            "{}{}",
-            escaped.out,
-            escaped.err
-        );
+
+        let raw = ok(live.run(&format!("contest {command} --escape-formulas=false")));
+        assert!(raw.contains("=1+1,-2") && !raw.contains("'=1"), "{raw}");
+    }
+
+    for (copy, command) in [
+        ("one", "log fair -o csv"),
+        ("two", "export fair --format csv"),
+    ] {
+        live.write("all.csv", ok(live.run(&format!("contest {command}"))));
+        ok(live.run(&format!("contest copy fair {copy}")));
+        ok(live.run(&format!("cast all.csv --contest {copy}")));
+        live.wait_for(&format!("contest standings {copy} -o csv"), |ran| {
+            ran.out.lines().skip(1).eq(&ranking)
+        });
     }
 }
 

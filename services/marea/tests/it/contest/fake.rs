@@ -69,7 +69,12 @@ fn serve(
         .iter()
         .filter(|(what, _)| what.starts_with("POST"))
         .count();
-    let (status, body) = answer(&asked, before);
+    // This server knows no earlier cast of a file.
+    let (status, body) = if asked.0.contains("/casts?") {
+        (200, "[]".to_owned())
+    } else {
+        answer(&asked, before)
+    };
     seen.lock().expect("alone").push(asked);
     let length = body.len();
     let head = format!(

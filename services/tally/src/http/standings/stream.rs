@@ -15,6 +15,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{EncodedStandings, StandingsCache, StandingsRequest};
+use crate::http::access::find_readable;
 
 /// Shortest interval of checks for changes.
 const CHECK_PAUSE: Duration = Duration::from_millis(25);
@@ -94,7 +95,7 @@ pub(super) fn stream_standings(
 
 impl StandingsStream {
     /// Returns the next standings to send. A slow client gets only the newest ones. `None` ends the stream: the process
-    /// stops, the contest no longer exists, or the token is no longer valid.
+    /// stops, the contest no longer exists, or the token may no longer read it.
     async fn wait_for_next(&mut self) -> Option<Arc<EncodedStandings>> {
         loop {
             let newest = match self.read_current().await {
@@ -104,12 +105,7 @@ impl StandingsStream {
             };
 
             if self.token.is_some() && self.token_checked.elapsed() >= TOKEN_CHECK_INTERVAL {
-                let header = self.token.as_ref().and_then(|token| token.to_str().ok())?;
-                let caller = self.streams.access.authenticate(Some(header)).await;
-                let caller = caller.inspect_err(
-                    |error| tracing::debug!(%error, "token not accepted; ending a stream"),
-                );
-                caller.ok()?.require_contest_reader().ok()?;
+                self.check_token().await?;
                 self.token_checked = Instant::now();
             }
 
@@ -126,6 +122,23 @@ impl StandingsStream {
                 changed = self.wait_for_change() => changed?,
                 () = sleep_until(next_token_check), if has_token => {}
             }
+        }
+    }
+
+    /// Returns `None` if the token has lost the role with which the stream began.
+    async fn check_token(&self) -> Option<()> {
+        let header = self.token.as_ref()?.to_str().ok()?;
+        let caller = self.streams.access.authenticate(Some(header)).await;
+        let caller = caller
+            .inspect_err(|error| tracing::debug!(%error, "token not accepted; ending a stream"))
+            .ok()?;
+        caller.require_contest_reader().ok()?;
+
+        let definitions = &self.streams.cache.definitions;
+        match find_readable(definitions, &caller, &self.request.contest).await {
+            Ok((_, role)) => (role == self.request.role).then_some(()),
+            // No new standings can be made meanwhile, either.
+            Err(error) => (error.status() == StatusCode::SERVICE_UNAVAILABLE).then_some(()),
         }
     }
 

@@ -96,6 +96,28 @@ impl Journal {
         insert().map_err(|e| self.failure(&e))
     }
 
+    /// Lists the rows of a cast that another journal has recorded as accepted, each with its line and content.
+    pub fn adopt_cast(&self, digest: &str, rows: &[(u64, i64)]) -> CommandResult {
+        let insert = || -> rusqlite::Result<()> {
+            let transaction = self.database.unchecked_transaction()?;
+            transaction.execute(
+                "INSERT INTO casts (contest, installation, digest, text_digest, only_new, ended) VALUES (?1, ?2, ?3, ?3, 0, 1)",
+                params![self.contest, self.installation, digest],
+            )?;
+
+            let cast = transaction.last_insert_rowid();
+            let mut insert = transaction.prepare_cached(
+                "INSERT INTO ballots (cast_id, line, content, accepted) VALUES (?1, ?2, ?3, 1)",
+            )?;
+            for (line, content) in rows {
+                insert.execute(params![cast, to_signed(*line), content])?;
+            }
+            drop(insert);
+            transaction.commit()
+        };
+        insert().map_err(|e| self.failure(&e))
+    }
+
     /// Removes ballots from the list, because the server certainly did not accept them. Does not store the progress of
     /// the cast.
     pub fn forget_ballots(&self, refused: &[BallotOrigin]) -> CommandResult {
@@ -233,6 +255,19 @@ impl Journal {
         unmatched.map(to_unsigned).map_err(|e| self.failure(&e))
     }
 
+    /// Returns up to `limit` of those ballots, leaving out the ones that had ids of their own.
+    pub fn list_unmatched_rows(&self, limit: u32) -> Result<Vec<BallotOrigin>, Failure> {
+        let query = "SELECT cast_id, line FROM temp.accepted JOIN ballots USING (cast_id, line) \
+                     WHERE own_id IS NULL ORDER BY cast_id, line LIMIT ?1";
+        let read = || {
+            self.database
+                .prepare(query)?
+                .query_map([limit], read_origin)?
+                .collect::<rusqlite::Result<_>>()
+        };
+        read().map_err(|e| self.failure(&e))
+    }
+
     /// Returns the number of ballots accepted by casts whose rows are not listed, or `None` if there is no such cast.
     pub fn count_accepted_unlisted(&self) -> Result<Option<u64>, Failure> {
         let query =
@@ -291,7 +326,7 @@ fn read_origin(row: &Row<'_>) -> rusqlite::Result<BallotOrigin> {
     })
 }
 
-/// Returns the generated id of a ballot. Files with the same bytes give the same ids.
+/// Returns the generated id of a ballot.
 pub fn ballot_id(prefix: &str, line: u64) -> String {
     format!("{prefix}.{line}")
 }

@@ -1,18 +1,14 @@
-//! Reads a log page by page. Ballots of a secret contest lose their ids, times and order here.
-
-use std::{collections::BTreeMap, iter};
+//! Reads a log page by page.
 
 use cli_base::{connect::RETRY_TIME, failure::Failure};
 use client::Client;
-use contests::export::{ExportCheck, REMOVED};
-use serde_json::{Map, Value, json};
+use contests::export::ExportCheck;
+use serde_json::{Map, Value};
 
 use crate::requests::check_answer;
 
 /// Maximum number of ballots that the server returns at once.
 const MAX_PAGE: usize = 1_000;
-/// Keys of a ballot that say nothing about its voter.
-const ANONYMOUS_KEYS: [&str; 3] = ["fields", "verdict", REMOVED];
 
 /// A ballot as the log returns it.
 type LoggedBallot = Map<String, Value>;
@@ -24,7 +20,6 @@ pub struct Pages<'a> {
     filters: Vec<(String, String)>,
     /// Number of ballots that may still be returned.
     left: usize,
-    is_secret: bool,
     cursor: Option<String>,
     has_ended: bool,
     /// Completes and checks the ballots of an export.
@@ -38,14 +33,12 @@ impl<'a> Pages<'a> {
         contest: &'a str,
         filters: Vec<(String, String)>,
         limit: usize,
-        is_secret: bool,
     ) -> Self {
         Self {
             client,
             contest,
             filters,
             left: limit,
-            is_secret,
             cursor: None,
             has_ended: false,
             check: None,
@@ -62,10 +55,7 @@ impl<'a> Pages<'a> {
         if self.has_ended || self.left == 0 {
             return Ok(None);
         }
-        let mut ballots = match self.is_secret {
-            true => self.read_anonymous().await?,
-            false => self.request_page(self.left.min(MAX_PAGE)).await?,
-        };
+        let mut ballots = self.request_page(self.left.min(MAX_PAGE)).await?;
         if let Some(check) = &mut self.check {
             ballots
                 .iter_mut()
@@ -73,25 +63,6 @@ impl<'a> Pages<'a> {
         }
         self.left = self.left.saturating_sub(ballots.len());
         Ok(Some(ballots))
-    }
-
-    /// Reads the whole log and sorts it by content. The limit applies afterwards, or it would select the newest ballots.
-    async fn read_anonymous(&mut self) -> Result<Vec<LoggedBallot>, Failure> {
-        let mut distinct: BTreeMap<String, (LoggedBallot, usize)> = BTreeMap::new();
-        while !self.has_ended {
-            for mut ballot in self.request_page(MAX_PAGE).await? {
-                ballot.retain(|key, _| ANONYMOUS_KEYS.contains(&key.as_str()));
-                distinct
-                    .entry(json!(ballot).to_string())
-                    .or_insert((ballot, 0))
-                    .1 += 1;
-            }
-        }
-        Ok(distinct
-            .into_values()
-            .flat_map(|(ballot, copies)| iter::repeat_n(ballot, copies))
-            .take(self.left)
-            .collect())
     }
 
     /// Retries while the server restarts, because earlier pages may have been printed already.
@@ -111,7 +82,8 @@ impl<'a> Pages<'a> {
             .ballots(self.contest, &query)
             .await;
         let mut page = check_answer(self.client, self.contest, answer).await?;
-        page.ballots.truncate(size);
+        // A secret vote has one page, whatever its size.
+        page.ballots.truncate(self.left);
         self.has_ended = page.next.is_none();
         self.cursor = page.next;
         Ok(page.ballots)

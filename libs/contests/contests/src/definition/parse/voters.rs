@@ -179,7 +179,7 @@ fn read_limited_field(
 pub(super) fn read_access(reader: &mut Reader, root: &YamlMap<'_>) -> (bool, Option<u32>) {
     let Some(map) = root
         .get("access")
-        .and_then(|at| reader.map(at, &["tokens", "per_address"]))
+        .and_then(|at| reader.map(at, &["tokens", "per_address", "readers"]))
     else {
         return (false, None);
     };

@@ -2,8 +2,8 @@ use super::*;
 
 fn contest(hidden: &str) -> Definition {
     let file = format!(
-        "name: a\ntitle: A\nkind: votes\nfields: {{limit: {{type: integer}}, since: {{type: string}}}}\n\
-         tallies: {{t: {{by: [since]}}}}\nhidden: [{hidden}]\n"
+        "name: a\ntitle: A\nkind: votes\nfields: {{limit: {{type: integer}}, since: {{type: string, title: Member since?}}}}\n\
+         tallies: {{t: {{by: [limit]}}}}\nhidden: [{hidden}]\n"
     );
     Definition::parse(&file).expect("a contest")
 }
@@ -17,19 +17,15 @@ fn parse(hidden: &str, name: &str, value: &str) -> Result<ballots::LogQuery, Htt
 fn fields_named_like_a_parameter_can_filter_the_log() {
     let query = parse("", "fields.limit", "3").expect("a filter");
     assert_eq!(
-        (query.fields, query.limit),
-        (
-            vec![("limit".to_owned(), ExpectedValue::Integer(3))],
-            DEFAULT_LIMIT
-        )
+        (query.fields[0].name(), query.limit),
+        ("limit", DEFAULT_LIMIT)
     );
-    let query = parse("", "fields.since", "x").expect("a filter");
-    assert_eq!(
-        query.fields,
-        [("since".to_owned(), ExpectedValue::Text("x".to_owned()))]
-    );
+    for column in ["fields.since", "Since", "Member since?"] {
+        let query = parse("", column, "x").expect("a filter");
+        assert_eq!(query.fields[0].name(), "since");
+    }
     assert_eq!(parse("", "limit", "3").expect("a limit").limit, 3);
-    for hidden_or_unknown in ["fields.since", "fields.voter", "fields.id"] {
+    for hidden_or_unknown in ["fields.since", "Member since?", "fields.voter", "fields.id"] {
         assert!(
             parse("since", hidden_or_unknown, "x").is_err(),
             "{hidden_or_unknown}"

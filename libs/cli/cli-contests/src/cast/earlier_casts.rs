@@ -1,0 +1,251 @@
+//! Asks the server whether the rows of a file were cast before, and records the cast there. This covers casts that the
+//! journal does not know: those of a copy, on another computer, or before the journal was lost.
+
+use std::{ops::Range, time::Duration};
+
+use cli_base::{CommandResult, failure::Failure, ui::format_count};
+use client::{Client, Contest};
+use contests::file_casts::{AcceptedRows, FileCast, Overlap, RowDigests, find_overlaps};
+use sha2::{Digest as _, Sha256};
+
+use super::{
+    BallotFile,
+    content::digest_content,
+    journal::{Journal, PreviousCast, ballot_id, prefix},
+    send::own_id,
+    unreadable, values,
+};
+use crate::{options::RowSelection, requests::cast_failure};
+
+/// Number of times that a cast is recorded, if other casts keep taking its number.
+const RECORD_ATTEMPTS: u32 = 100;
+
+/// Keeps the server's record of one cast.
+pub(super) struct CastRecorder<'a> {
+    client: &'a Client,
+    source: BallotFile<'a>,
+    /// Digests of the rows that have no id. The others count once however often they are sent.
+    rows: Vec<u64>,
+    /// Line of the first of these rows.
+    first_line: u64,
+    recorded: Option<FileCast>,
+}
+
+/// Calls `visit` with the line and the digest of each ballot that has no id.
+fn read_rows(source: BallotFile<'_>, mut visit: impl FnMut(u64, i64)) -> CommandResult {
+    let mut records = source.open()?;
+    while let Some(record) = records
+        .next()
+        .map_err(|e| unreadable(source.file.path(), &e))?
+    {
+        if let Some(Ok(ballot)) = record.ballot
+            && let Ok(ballot) = values::convert(source.expected.contest, ballot)
+            && own_id(&ballot).is_none()
+        {
+            visit(record.line, digest_content(&ballot));
+        }
+    }
+    Ok(())
+}
+
+impl<'a> CastRecorder<'a> {
+    /// Reads the file.
+    pub(super) fn new(client: &'a Client, source: BallotFile<'a>) -> Result<Self, Failure> {
+        let mut rows = Vec::new();
+        let mut first_line = None;
+        read_rows(source, |line, content| {
+            first_line.get_or_insert(line);
+            rows.push(content.cast_unsigned());
+        })?;
+        Ok(Self {
+            client,
+            source,
+            rows,
+            first_line: first_line.unwrap_or_default(),
+            recorded: None,
+        })
+    }
+
+    /// Records that the cast begins or continues, and returns the digest with which its generated ids begin.
+    ///
+    /// # Errors
+    /// Fails if another cast had some of the rows, and `chosen` does not settle which of them count.
+    pub(super) async fn record_start(
+        &mut self,
+        journal: &Journal,
+        previous: PreviousCast,
+        chosen: Option<RowSelection>,
+    ) -> Result<String, Failure> {
+        let file = self.source.file;
+        let usual_digest = if previous == PreviousCast::SameText {
+            journal.last_digest()
+        } else {
+            &file.digest
+        };
+        // The server refuses the ballots of a token that may not read the contest.
+        let Some(contest) = self.source.expected.contest else {
+            return Ok(usual_digest.to_owned());
+        };
+        if self.rows.is_empty() {
+            return Ok(usual_digest.to_owned());
+        }
+        let round = contest.gate().round;
+
+        for _ in 0..RECORD_ATTEMPTS {
+            let casts = self
+                .client
+                .list_casts(&contest.name, round)
+                .await
+                .map_err(cast_failure)?;
+            let own = casts
+                .iter()
+                .rposition(|cast| cast.id == journal.id_prefix());
+            let mut number = casts.last().map_or(1, |last| last.number + 1);
+
+            // Casts before the journal's last one were compared when that began.
+            let unknown = &casts[own.map_or(0, |own| own + 1)..];
+            let mut repeat = Repeat::Nothing;
+            if chosen != Some(RowSelection::All) {
+                repeat = self.find_repeat(unknown, previous, chosen)?;
+            }
+
+            let mut digest = usual_digest.to_owned();
+            if previous == PreviousCast::SameText {
+                number = own.map_or(number, |own| casts[own].number);
+            } else if let Repeat::SameIds(cast) = repeat {
+                number = cast.number;
+            } else if casts.iter().any(|cast| cast.id == prefix(&digest))
+                || (previous == PreviousCast::Nothing && self.is_logged(contest, chosen).await?)
+            {
+                // Ballots with the ids of the other cast would be dropped as duplicates.
+                digest = hex::encode(Sha256::digest(format!("{digest} {number}")));
+            }
+
+            let cast = FileCast {
+                number,
+                id: prefix(&digest),
+                accepted: AcceptedRows::Unknown,
+                rows: RowDigests::new(&self.rows),
+            };
+            match self.client.put_cast(&contest.name, round, &cast).await {
+                Err(error) if error.has_code("other-cast") => continue,
+                answer => answer.map_err(cast_failure)?,
+            }
+            self.recorded = Some(cast);
+
+            if let Repeat::Rows(earlier, range) = repeat {
+                let mut rows = Vec::new();
+                read_rows(self.source, |line, content| rows.push((line, content)))?;
+                journal.adopt_cast(&earlier.id, rows.get(range).unwrap_or_default())?;
+            }
+            return Ok(digest);
+        }
+        Err(
+            Failure::failed("too many other files are being cast; nothing was sent")
+                .hint("run the same command again"),
+        )
+    }
+
+    /// Records how the cast has ended. Without this, the server says that it is not known, which is safe.
+    pub(super) async fn record_end(self, accepted: AcceptedRows) {
+        if let (Some(contest), Some(cast)) = (self.source.expected.contest, self.recorded)
+            && accepted != cast.accepted
+        {
+            let client = self.client.clone().retry_for(Duration::ZERO);
+            let ended = FileCast { accepted, ..cast };
+            client
+                .put_cast(&contest.name, contest.gate().round, &ended)
+                .await
+                .ok();
+        }
+    }
+
+    /// Finds the rows that other casts had, or fails if the user has to decide.
+    fn find_repeat<'c>(
+        &self,
+        casts: &'c [FileCast],
+        previous: PreviousCast,
+        chosen: Option<RowSelection>,
+    ) -> Result<Repeat<'c>, Failure> {
+        let overlaps = find_overlaps(&self.rows, casts);
+        let Some((latest, overlap)) = overlaps.last() else {
+            return Ok(Repeat::Nothing);
+        };
+
+        let is_within = |range: &Range<usize>| {
+            overlaps.iter().all(|(_, other)| {
+                matches!(other, Overlap::Whole(other) if range.start <= other.start && other.end <= range.end)
+            })
+        };
+        let repeat = match overlap {
+            Overlap::Whole(range) if previous == PreviousCast::Nothing && is_within(range) => {
+                if latest.accepted == AcceptedRows::All {
+                    Repeat::Rows(latest, range.clone())
+                } else if overlaps.len() == 1 && latest.id == prefix(&self.source.file.digest) {
+                    Repeat::SameIds(latest)
+                } else {
+                    Repeat::Nothing
+                }
+            }
+            _ => Repeat::Nothing,
+        };
+
+        let advice = match &repeat {
+            Repeat::Nothing => "put that cast's journal (FILE.marea-cast) next to this file, or cast only the new rows from a file of their own".to_owned(),
+            _ if chosen == Some(RowSelection::New) => return Ok(repeat),
+            Repeat::Rows(_, range) if range.len() == self.rows.len() => "they count already".to_owned(),
+            Repeat::Rows(_, range) => {
+                format!("add `--rows new` to cast only the rest ({})", format_count(self.rows.len() - range.len(), "row"))
+            }
+            Repeat::SameIds(_) => "add `--rows new` to finish that cast".to_owned(),
+        };
+        let shared = match overlap {
+            Overlap::Whole(_) => "all rows",
+            Overlap::Partial => "many rows",
+        };
+        let finding = format!(
+            "has {shared} of a file that was cast before ({})",
+            format_count(latest.rows.count, "row")
+        );
+        Err(self.refuse(&finding, &advice))
+    }
+
+    /// Returns true if the log has the first ballot of a file with the same bytes, and the user counts all rows again.
+    /// The server has no record of old casts.
+    async fn is_logged(
+        &self,
+        contest: &Contest,
+        chosen: Option<RowSelection>,
+    ) -> Result<bool, Failure> {
+        let id = ballot_id(&prefix(&self.source.file.digest), self.first_line);
+        let client = self.client.clone().retry_for(Duration::ZERO);
+        let is_logged = match client.ballots(&contest.name, &[("id", &id)]).await {
+            Ok(page) => !page.ballots.is_empty(),
+            // The token may allow casting but not reading, and ballots are accepted while the log is down.
+            Err(_) => false,
+        };
+        match chosen {
+            None if is_logged => Err(self.refuse(
+                "was cast before",
+                "add `--rows new` to cast what is missing",
+            )),
+            _ => Ok(is_logged && chosen == Some(RowSelection::All)),
+        }
+    }
+
+    fn refuse(&self, finding: &str, advice: &str) -> Failure {
+        let file = self.source.file.path().display();
+        Failure::usage(format!("{file} {finding}; nothing was sent")).hint(format_args!(
+            "if these are the same ballots, {advice}. If they are other ballots, add `--rows all`"
+        ))
+    }
+}
+
+/// How a cast avoids counting the rows of another one again.
+enum Repeat<'c> {
+    Nothing,
+    /// It skips these rows, which that cast got accepted.
+    Rows(&'c FileCast, Range<usize>),
+    /// It sends all rows under the ids of that cast.
+    SameIds(&'c FileCast),
+}

@@ -1,0 +1,102 @@
+//! Lists the ballots of a secret vote without ids, times and order, any of which could link a voter to a choice.
+
+use std::{collections::BTreeMap, iter};
+
+use axum::{
+    body::Body,
+    http::header,
+    response::{IntoResponse as _, Response},
+};
+use bootstrap::HttpError;
+use contests::api::BallotRow;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+
+use super::{LogSearch, query::MAX_LIMIT};
+
+/// Number of ballots per part of the response.
+const BALLOTS_PER_PART: usize = 1_000;
+
+/// Reads a whole log, and counts equal ballots.
+struct BallotSorter {
+    search: LogSearch,
+    /// Numbers of ballots by their JSON.
+    copies: BTreeMap<String, usize>,
+}
+
+/// Responds with one page that has all ballots. Several pages would show which ballots were cast at about the same time.
+pub(super) async fn list_anonymously(mut search: LogSearch) -> Result<Response, HttpError> {
+    search.query.limit = MAX_LIMIT;
+    let mut sorter = BallotSorter {
+        search,
+        copies: BTreeMap::new(),
+    };
+    // An error on the first page gets its status. A later one aborts the response.
+    sorter.add_page().await?;
+
+    let parts = stream::try_unfold(Some(sorter), |sorter| async move {
+        let Some(mut sorter) = sorter else {
+            return Ok(None);
+        };
+        if sorter.search.query.cursor.is_none() {
+            return Ok(Some((stream::iter(sorter.format_page()).boxed(), None)));
+        }
+        // JSON may begin with blanks. They keep clients and proxies waiting, however long the log is.
+        sorter.add_page().await?;
+        Ok::<_, HttpError>(Some((stream::iter([" ".to_owned()]).boxed(), Some(sorter))))
+    });
+    let parts = parts.map_err(|error| std::io::Error::other(error.detail().to_owned()));
+    let body = Body::from_stream(
+        parts
+            .map_ok(|part| part.map(Ok::<_, std::io::Error>))
+            .try_flatten(),
+    );
+    Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())
+}
+
+impl BallotSorter {
+    async fn add_page(&mut self) -> Result<(), HttpError> {
+        let page = self
+            .search
+            .read_page(&self.search.contest.definition)
+            .await?;
+        self.search.query.cursor = page.next;
+
+        for ballot in page.ballots {
+            let mut anonymous = BallotRow {
+                id: None,
+                time: None,
+                ballot: None,
+                ..ballot
+            };
+            if self.search.query.id.is_some() {
+                anonymous.fields.clear();
+                anonymous.removed.clear();
+            }
+            let json = serde_json::to_string(&anonymous).expect("a ballot has text keys only");
+            *self.copies.entry(json).or_default() += 1;
+        }
+        Ok(())
+    }
+
+    /// Returns the JSON of a `LogPage` in parts.
+    fn format_page(self) -> impl Iterator<Item = String> {
+        let ballots = self
+            .copies
+            .into_iter()
+            .flat_map(|(json, copies)| iter::repeat_n(json, copies));
+        let mut items = ballots.enumerate().map(|(position, json)| {
+            if position == 0 {
+                json
+            } else {
+                format!(",{json}")
+            }
+        });
+        let parts = iter::from_fn(move || {
+            let part: String = items.by_ref().take(BALLOTS_PER_PART).collect();
+            (!part.is_empty()).then_some(part)
+        });
+        iter::once(r#"{"ballots":["#.to_owned())
+            .chain(parts)
+            .chain([r#"],"next":null}"#.to_owned()])
+    }
+}

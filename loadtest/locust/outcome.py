@@ -142,7 +142,13 @@ def compare_ballots(server: Server, contest: str, before: Counts, accepted: Acce
         note = ", including those of other senders"
     elif count_missing(verdicts) < 0:
         # Others have voted too, for example the demo.
-        verdicts = _await_all(lambda: _find_own_ballots(server, contest, accepted), count_missing)
+        try:
+            verdicts = _await_all(lambda: _find_own_ballots(server, contest, accepted), count_missing)
+        except OSError as error:
+            # The log of a secret vote has no times, and that of hidden standings is only for its tenant.
+            if find_status(error) not in (400, 403):
+                raise
+            note = ", including those of other senders"
     parts = [f"{verdicts[name]:,} {words}" for name, words in VERDICTS.items() if verdicts[name] or name == "counted"]
     missing = count_missing(verdicts)
     if missing > 0:

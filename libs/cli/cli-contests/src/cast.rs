@@ -7,6 +7,7 @@ pub(crate) mod columns;
 mod content;
 mod earlier_casts;
 pub(crate) mod exported;
+mod file_rows;
 mod heading;
 mod journal;
 mod print;
@@ -45,6 +46,7 @@ use crate::{
 };
 use columns::ExpectedColumns;
 use earlier_casts::CastRecorder;
+use file_rows::FileRows;
 use journal::{Journal, PreviousCast};
 pub(crate) use print::check_ballots;
 use records::Records;
@@ -162,7 +164,12 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
         format,
         expected: &expected,
     };
-    let mut recorder = CastRecorder::new(&retrying, source)?;
+    let rows = FileRows::read(source)?;
+    rows.refuse_shared_ids(source)?;
+    if options.rows != Some(RowSelection::All) {
+        rows.refuse_changed_ids(source, &journal)?;
+    }
+    let mut recorder = CastRecorder::new(&retrying, source, rows);
     begin_cast(&retrying, &mut journal, &mut recorder, source, options).await?;
 
     let mut casting = BallotSender::new(

@@ -40,7 +40,8 @@ impl Harness {
     fn change_definition(&self, change: impl FnOnce(&mut Value)) -> Definition {
         let mut value: Value = serde_json::from_str(self.contest.canonical_json()).expect("JSON");
         change(&mut value);
-        Definition::parse(&value.to_string()).expect("a contest")
+        // Stored revisions may have what a new file may not, such as a tally of a hidden field.
+        Definition::parse_canonical_json(&value.to_string()).expect("a contest")
     }
 
     async fn count(&self, batch: DeliveredBatch) {

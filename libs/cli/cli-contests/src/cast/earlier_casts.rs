@@ -3,17 +3,15 @@
 
 use std::{ops::Range, time::Duration};
 
-use cli_base::{CommandResult, failure::Failure, ui::format_count};
+use cli_base::{failure::Failure, ui::format_count};
 use client::{Client, Contest};
 use contests::file_casts::{AcceptedRows, FileCast, Overlap, RowDigests, find_overlaps};
 use sha2::{Digest as _, Sha256};
 
 use super::{
     BallotFile,
-    content::digest_content,
+    file_rows::{FileRows, visit_rows},
     journal::{Journal, PreviousCast, ballot_id, prefix},
-    send::own_id,
-    unreadable, values,
 };
 use crate::{options::RowSelection, requests::cast_failure};
 
@@ -31,39 +29,15 @@ pub(super) struct CastRecorder<'a> {
     recorded: Option<FileCast>,
 }
 
-/// Calls `visit` with the line and the digest of each ballot that has no id.
-fn read_rows(source: BallotFile<'_>, mut visit: impl FnMut(u64, i64)) -> CommandResult {
-    let mut records = source.open()?;
-    while let Some(record) = records
-        .next()
-        .map_err(|e| unreadable(source.file.path(), &e))?
-    {
-        if let Some(Ok(ballot)) = record.ballot
-            && let Ok(ballot) = values::convert(source.expected.contest, ballot)
-            && own_id(&ballot).is_none()
-        {
-            visit(record.line, digest_content(&ballot));
-        }
-    }
-    Ok(())
-}
-
 impl<'a> CastRecorder<'a> {
-    /// Reads the file.
-    pub(super) fn new(client: &'a Client, source: BallotFile<'a>) -> Result<Self, Failure> {
-        let mut rows = Vec::new();
-        let mut first_line = None;
-        read_rows(source, |line, content| {
-            first_line.get_or_insert(line);
-            rows.push(content.cast_unsigned());
-        })?;
-        Ok(Self {
+    pub(super) fn new(client: &'a Client, source: BallotFile<'a>, rows: FileRows) -> Self {
+        Self {
             client,
             source,
-            rows,
-            first_line: first_line.unwrap_or_default(),
+            rows: rows.without_id,
+            first_line: rows.first_line,
             recorded: None,
-        })
+        }
     }
 
     /// Records that the cast begins or continues, and returns the digest with which its generated ids begin.
@@ -135,7 +109,11 @@ impl<'a> CastRecorder<'a> {
 
             if let Repeat::Rows(earlier, range) = repeat {
                 let mut rows = Vec::new();
-                read_rows(self.source, |line, content| rows.push((line, content)))?;
+                visit_rows(self.source, |row| {
+                    if row.id.is_none() {
+                        rows.push((row.line, row.content));
+                    }
+                })?;
                 journal.adopt_cast(&earlier.id, rows.get(range).unwrap_or_default())?;
             }
             return Ok(digest);

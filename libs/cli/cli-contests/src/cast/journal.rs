@@ -18,7 +18,7 @@ use self::database::{journal_failure, open_database};
 use super::text::TextFile;
 use crate::options::RowSelection;
 
-pub use rows::{BallotOrigin, EarlierRows, RowMatch, SentBallot, SharedId, ballot_id};
+pub use rows::{BallotOrigin, EarlierRows, RowMatch, SentBallot, ballot_id};
 
 /// Maximum number of contests and installations whose casts are remembered.
 const MAX_TARGETS: u32 = 10;

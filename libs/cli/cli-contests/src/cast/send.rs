@@ -27,8 +27,6 @@ const BALLOTS_PER_REQUEST: usize = 1_000;
 const BALLOTS_AFTER_REFUSALS: usize = 100;
 /// Time limit for asking the server whether it already has the first ballot.
 const REPEAT_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum number of duplicate ids that are printed.
-const MAX_SHOWN_SHARED_IDS: u32 = 10;
 
 /// Cast under way.
 pub struct BallotSender {
@@ -106,9 +104,6 @@ impl BallotSender {
 
     /// Completes the journal, and writes the file of refused rows.
     pub fn finish(self) -> Result<Summary, Failure> {
-        for shared in self.journal.find_shared_ids(MAX_SHOWN_SHARED_IDS)? {
-            self.problems.print_shared_id(shared);
-        }
         if self.earlier.is_some() {
             report_removed_rows(&self.file, &self.journal)?;
         }

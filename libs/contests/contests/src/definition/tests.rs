@@ -20,7 +20,7 @@ fn problems(text: &str) -> Vec<String> {
 #[test]
 fn canonical_json_reads_back_to_an_equal_definition() {
     let full = "voters: {max_ballots: 3, every: 36h}\nopen: {from: 2026-11-01T00:00:00Z, to: 2026-12-01T00:00:00Z}\n\
-                hidden: [voter, x]\nretention: 365d\naccess: {tokens: true}";
+                hidden: [voter]\nretention: 365d\naccess: {tokens: true, readers: [lab]}";
     for definition in [
         samples::bands(),
         samples::olympics(),

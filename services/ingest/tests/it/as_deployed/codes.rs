@@ -90,24 +90,24 @@ pub async fn check_codes(platform: &Platform, codes: usize) {
         .iter()
         .filter(|row| row["verdict"] == "counted")
         .collect();
-    let mut numbers: Vec<usize> = counted
-        .iter()
-        .map(|row| {
-            row["id"]
-                .as_str()
-                .unwrap()
-                .split('-')
-                .next()
-                .unwrap()
-                .parse()
-                .unwrap()
-        })
-        .collect();
-    numbers.sort_unstable();
-    assert!(
-        codes > 0 && rows.len() == 2 * codes && numbers.iter().copied().eq(1..=codes),
-        "{codes} codes: {numbers:?}"
-    );
+    assert!(codes > 0 && rows.len() == 2 * codes, "{codes} codes");
+
+    // The log of a secret vote lists no ids, but has the verdict of each one.
+    for number in 1..=codes {
+        let mut verdicts = Vec::new();
+        for replica in 0..2 {
+            let filter = format!("&id={number}-{replica}");
+            let found = platform.list_filtered_rows("coded", &filter).await.unwrap();
+            verdicts.extend(found.iter().map(|row| row["verdict"].to_string()));
+        }
+        verdicts.sort();
+        assert_eq!(
+            verdicts,
+            [r#""counted""#, r#""over_limit""#],
+            "code {number}"
+        );
+    }
+
     let mut scores = BTreeMap::<&str, Vec<f64>>::new();
     for fields in counted.iter().map(|row| &row["fields"]) {
         fields["acts"].as_str().unwrap().split(';').for_each(|act| {

@@ -275,7 +275,7 @@ fn only_the_first_twenty_problems_are_shown() {
 }
 
 #[test]
-fn different_ballots_with_one_id_are_reported() {
+fn different_ballots_with_one_id_are_refused_before_any_is_sent() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("bands.csv");
     fs::write(
@@ -283,18 +283,14 @@ fn different_ballots_with_one_id_are_reported() {
         "id,name,album,year,rank\n7,A,a,1989,5\n8,B,b,1989,5\n7,C,c,1989,5\n8,B,b,1989,5\n",
     )
     .expect("written");
-    let ran = run(&bands(accept_all), &["cast", &file.display().to_string()]);
-    assert_eq!(
-        (ran.code, ran.out.as_str()),
-        (0, "accepted 4, rejected 0\n"),
-        "{}",
-        ran.err
-    );
+    let fake = bands(accept_all);
+    let ran = run(&fake, &["cast", &file.display().to_string()]);
+    assert_eq!((ran.code, fake.posted().len()), (2, 0), "{}", ran.err);
     assert!(
         ran.err
-            .contains("bands.csv:2: 2 different ballots, up to line 4, have the same id"),
+            .contains("bands.csv:4: this ballot has the id of another one")
+            && ran.err.contains("bands.csv:2)"),
         "{}",
         ran.err
     );
-    assert_eq!(ran.err.lines().count(), 1, "{}", ran.err);
 }

@@ -102,3 +102,23 @@ fn a_corrected_row_counts_only_after_its_old_ballot_is_struck() {
     ok(cast(&live, "votes.csv", corrected, "--rows new"));
     assert_eq!(live.rank(2), ["1,Luna,1", "1,Sol,1"]);
 }
+
+#[test]
+fn a_correction_under_a_used_id_is_not_dropped_in_silence() {
+    let live = Live::with_contest(SONGS);
+    ok(cast(&live, "votes.csv", "id,song\na,Slo\n", ""));
+
+    let corrected = "id,song\nb,Luna\na,Sol\n";
+    expect_stop(
+        cast(&live, "votes.csv", corrected, ""),
+        "votes.csv:3: this id was accepted with other values",
+    );
+    ok(cast(&live, "votes.csv", corrected, "--rows all"));
+    ok(cast(
+        &live,
+        "votes.csv",
+        &format!("{corrected}c,Luna\n"),
+        "",
+    ));
+    assert_eq!(live.rank(3), ["1,Luna,2", "2,Slo,1"]);
+}

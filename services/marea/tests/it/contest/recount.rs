@@ -176,7 +176,7 @@ async fn apply_and_the_views_say_which_earlier_ballots_are_left_out() {
     assert!(
         live.run("contest export talks")
             .err
-            .contains("lacks hidden fields that ballots or rankings need: `mail`")
+            .contains("lacks hidden fields that ballots need: `mail`; add --with-hidden")
     );
 
     live.write("talks.yaml", file("mails: {by: [mail]}"));

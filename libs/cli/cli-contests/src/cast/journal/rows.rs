@@ -27,17 +27,6 @@ pub struct SentBallot {
     pub own_id: Option<i64>,
 }
 
-/// Different ballots with the same id, of which only one counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SharedId {
-    /// Line of the first ballot.
-    pub first: u64,
-    /// Line of the last ballot.
-    pub last: u64,
-    /// Number of ballots with this id.
-    pub ballots: u64,
-}
-
 /// Rows of earlier casts, to be compared with those of a changed file. Accepted ones are in a temporary table of the
 /// database, because there may be millions.
 pub struct EarlierRows {
@@ -176,26 +165,27 @@ impl Journal {
         found.map_err(|e| self.failure(&e))
     }
 
-    /// Finds ids of the current cast that different ballots share, up to a limit.
-    pub fn find_shared_ids(&self, limit: u32) -> Result<Vec<SharedId>, Failure> {
-        let read = || -> rusqlite::Result<Vec<SharedId>> {
-            let mut statement = self.database.prepare(
-                "SELECT min(line), max(line), count(*) FROM ballots WHERE cast_id = ?1 AND own_id IS NOT NULL
-                   GROUP BY own_id HAVING min(content) <> max(content) ORDER BY 1 LIMIT ?2",
-            )?;
-            let number = |row: &Row<'_>, column| row.get(column).map(to_unsigned);
-            let shared = |row: &Row<'_>| {
-                Ok(SharedId {
-                    first: number(row, 0)?,
-                    last: number(row, 1)?,
-                    ballots: number(row, 2)?,
-                })
-            };
-            statement
-                .query_map(params![self.cast.id, limit], shared)?
-                .collect()
+    /// Calls `find` with the digests of the id and the content of each accepted ballot that had its own id, until it
+    /// returns something.
+    pub fn find_accepted_with_id<T>(
+        &self,
+        find: impl Fn(i64, i64) -> Option<T>,
+    ) -> Result<Option<T>, Failure> {
+        let query = format!(
+            "SELECT own_id, content FROM ballots WHERE own_id IS NOT NULL AND accepted = 1 \
+             AND cast_id IN (SELECT id FROM casts WHERE {TARGET_CONDITION})"
+        );
+        let search = || -> rusqlite::Result<Option<T>> {
+            let mut statement = self.database.prepare(&query)?;
+            let mut rows = statement.query([&self.contest, &self.installation])?;
+            while let Some(row) = rows.next()? {
+                if let Some(found) = find(row.get(0)?, row.get(1)?) {
+                    return Ok(Some(found));
+                }
+            }
+            Ok(None)
         };
-        read().map_err(|e| self.failure(&e))
+        search().map_err(|e| self.failure(&e))
     }
 
     /// Loads the rows of all casts, including those of the current cast before it was interrupted.
@@ -255,10 +245,14 @@ impl Journal {
         unmatched.map(to_unsigned).map_err(|e| self.failure(&e))
     }
 
-    /// Returns up to `limit` of those ballots, leaving out the ones that had ids of their own.
+    /// Returns up to `limit` of those ballots, leaving out the ones that had ids of their own. Also leaves out those
+    /// of an unfinished cast of all rows that followed another cast, because they repeat its rows.
     pub fn list_unmatched_rows(&self, limit: u32) -> Result<Vec<BallotOrigin>, Failure> {
         let query = "SELECT cast_id, line FROM temp.accepted JOIN ballots USING (cast_id, line) \
-                     WHERE own_id IS NULL ORDER BY cast_id, line LIMIT ?1";
+                     JOIN casts AS own ON own.id = cast_id \
+                     WHERE own_id IS NULL AND (only_new OR ended OR NOT EXISTS (SELECT 1 FROM casts \
+                       WHERE (contest, installation) = (own.contest, own.installation) AND id < own.id AND accepted > 0)) \
+                     ORDER BY cast_id, line LIMIT ?1";
         let read = || {
             self.database
                 .prepare(query)?

@@ -3,8 +3,10 @@
 mod notation;
 #[cfg(test)]
 mod tests;
+mod unit;
 
-pub use notation::{Rounded, find_separator, remove_separators, round};
+pub use notation::{Rounded, find_separator, remove_separators, round, to_float};
+pub use unit::{MAX_UNIT_LENGTH, is_currency, is_same_unit, is_unit, remove_unit, split_unit};
 
 /// Highest number of decimals of a field.
 pub const MAX_DECIMALS: u8 = 6;
@@ -43,15 +45,18 @@ pub fn parse(text: &str, decimals: u8) -> Option<i64> {
 }
 
 /// Parses a trimmed number as people and spreadsheets write it into units: like [`parse`], also with a plus sign, an
-/// exponent, or [certain separators of thousands](remove_separators). A whole number may have the notations `4.0`, `4,0`
+/// exponent, `½`, or [certain separators of thousands](remove_separators). A whole number may have the notations `4.0`, `4,0`
 /// and `1.989E+03`, but no exponent that may hide rounded digits.
 pub fn parse_typed(text: &str, decimals: u8) -> Option<i64> {
     let plain = match decimals {
         0 => parse_whole(text),
         _ => parse(text.strip_prefix('+').unwrap_or(text), decimals),
     };
-    let has_other_notation =
-        || remove_separators(text).is_some() || (decimals > 0 && text.contains(['e', 'E']));
+    let has_other_notation = || {
+        remove_separators(text).is_some()
+            || notation::expand_fraction(text).is_some()
+            || (decimals > 0 && text.contains(['e', 'E']))
+    };
     if plain.is_some() || !has_other_notation() {
         return plain;
     }

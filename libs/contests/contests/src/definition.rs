@@ -30,7 +30,7 @@ mod typed_texts;
 
 pub use audience::{Audience, DEFAULT_PER_ADDRESS, Visibility, VoterProof};
 pub use choices::CHOICE_SEPARATOR;
-pub use names::{COMMON_FIELDS, FieldLabel, find_label};
+pub use names::{COMMON_FIELDS, FieldLabel, find_label, shorten_title};
 pub use revision::{ContestRevision, InvalidRevision};
 pub use search::FieldFilter;
 pub use typed_texts::MAX_EDITED_TEXTS;
@@ -166,6 +166,8 @@ pub struct BallotField {
     pub is_duration: bool,
     /// True if a value with further decimals is rounded instead of refused.
     pub rounds: bool,
+    /// Unit of measurement, percent sign or currency sign that its numbers may have.
+    pub unit: Option<String>,
     /// Highest number of listed values in one ballot; `None` if a ballot has one.
     pub max_choices: Option<usize>,
     /// Earlier names of listed values or typed texts, oldest first, each with the current name.
@@ -182,6 +184,7 @@ pub struct BallotField {
 impl BallotField {
     /// Parses a trimmed number or time as people write it into the units of this field.
     pub fn parse_units(&self, text: &str) -> Option<i64> {
+        let text = &*decimal::remove_unit(text, self.unit.as_deref());
         if self.is_duration {
             duration::parse(text, self.decimals)
         } else if self.rounds {
@@ -286,12 +289,31 @@ pub struct Tally {
     pub then: Vec<usize>,
     /// True if an average of three or more values leaves out the highest and the lowest one.
     pub drops_extremes: bool,
-    /// Number of values that an average needs for a place.
+    /// Number of values that a sum or an average needs for a place.
     pub min_ballots: Option<u32>,
     /// Conditions that a ballot must meet to be included.
     pub conditions: Vec<Condition>,
     /// Maximum number of keys. Ballots with any further key are added to one counter for all others.
     pub max_keys: usize,
+}
+
+impl Tally {
+    /// Returns true for a sum with `min_ballots`, which needs the number of its values.
+    pub(crate) fn is_sum_with_minimum(&self) -> bool {
+        matches!(self.measure, Measure::Sum(_)) && self.min_ballots.is_some()
+    }
+
+    /// Returns true if the shortest time wins. A time of zero then stands for no result, as in timing programs.
+    pub(crate) fn ranks_shortest_time(&self, fields: &[BallotField]) -> bool {
+        self.order == Order::Ascending && self.measures_time(fields)
+    }
+
+    /// Returns true if the values of its rows are times.
+    pub(crate) fn measures_time(&self, fields: &[BallotField]) -> bool {
+        self.measure
+            .field()
+            .is_some_and(|field| fields[field].is_duration)
+    }
 }
 
 /// Value of a row of a tally. Numbers are positions of numeric fields.

@@ -25,6 +25,7 @@ pub const KEY_SEPARATOR: char = '\u{1f}';
 pub const OTHERS_KEY: &str = "\u{1e}";
 
 /// Begins the names of the counters with the sums of a tally's averages. Its own counters have the numbers of values.
+/// In a sum with `min_ballots`, it is the other way round.
 pub(crate) const SUM_PREFIX: char = '+';
 /// Begins the names of the counters with a tally's best values. Such a counter keeps the highest amount instead of the
 /// sum, so a lowest value is stored negated.
@@ -34,7 +35,8 @@ const LOWEST_PREFIX: char = '-';
 /// Begins the names of the counters of ballots that lack a tally's value. Their rows are listed without a place.
 pub(crate) const MISSING_PREFIX: char = '?';
 /// Begins the names of the counters of ballots that add 0 or less to a sum. After a strike, they show whether a sum of
-/// 0 has any ballot left. Most contests have no such ballots, and so need no second counter.
+/// 0 has any ballot left. Most contests have no such ballots, and so need no second counter. In an average of
+/// times, they count the times of zero.
 pub(crate) const NON_POSITIVE_PREFIX: char = '#';
 
 /// Highest number of [`ValueCounter`]s of a tally.
@@ -47,8 +49,8 @@ pub(crate) struct ValueCounter {
     pub(crate) sign: i64,
 }
 
-/// Returns the further counters of a tally: the best value, or the sum of an average and then its highest and its lowest
-/// value.
+/// Returns the further counters of a tally: the best value, the number of values of a sum with `min_ballots`, or the sum
+/// of an average and then its highest and its lowest value.
 pub(crate) fn list_value_counters(tally: &Tally) -> Vec<ValueCounter> {
     let counter = |prefix: &str, sign| ValueCounter {
         name: format!("{prefix}{}", tally.name),
@@ -56,6 +58,7 @@ pub(crate) fn list_value_counters(tally: &Tally) -> Vec<ValueCounter> {
     };
     let [sum, highest] = [SUM_PREFIX, MAXIMUM_PREFIX].map(String::from);
     match tally.measure {
+        Measure::Sum(_) if tally.is_sum_with_minimum() => vec![counter(&sum, 1)],
         Measure::Count | Measure::Sum(_) => vec![],
         Measure::Best(_) => vec![counter(
             &highest,

@@ -1,4 +1,4 @@
-//! Numbers with separators of thousands, exponents or long fractions.
+//! Numbers with separators of thousands, exponents, `½` or long fractions.
 
 use super::GROUP_DIGITS;
 
@@ -6,6 +6,8 @@ use super::GROUP_DIGITS;
 const GROUP_MARKS: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', '\'', '’'];
 /// Decimal marks, each of which separates thousands where the other is used.
 const DECIMAL_MARKS: [char; 2] = ['.', ','];
+/// Signs for fractions, each with its decimals.
+pub(super) const FRACTIONS: [(char, &str); 3] = [('¼', "25"), ('½', "5"), ('¾', "75")];
 /// Largest exponent of a 64-bit floating-point number.
 const MAX_EXPONENT: u16 = 324;
 
@@ -47,10 +49,28 @@ pub fn remove_separators(text: &str) -> Option<String> {
     Some(text.replace(find_separator(text)?, ""))
 }
 
+/// Returns `4.5` for `4½` or `4 ½`; `None` if the text does not end with such a sign.
+pub(super) fn expand_fraction(text: &str) -> Option<String> {
+    FRACTIONS.iter().find_map(|(sign, decimals)| {
+        let whole = text.strip_suffix(*sign)?.trim_end();
+        Some(format!("{whole}.{decimals}"))
+    })
+}
+
+/// Returns a trimmed number without its separators of thousands and signs for fractions.
+fn to_plain(text: &str) -> String {
+    let expanded = expand_fraction(text).unwrap_or_else(|| text.to_owned());
+    remove_separators(&expanded).unwrap_or(expanded)
+}
+
+/// Parses a number that [`round`] accepts, with all its decimals.
+pub fn to_float(text: &str) -> Option<f64> {
+    to_plain(text).replace(',', ".").parse().ok()
+}
+
 /// Parses a trimmed number with any number of decimals. A single point or comma is its decimal mark.
 pub fn round(text: &str, decimals: u8) -> Option<Rounded> {
-    let plain = remove_separators(text);
-    let text = plain.as_deref().unwrap_or(text);
+    let text = &*to_plain(text);
     let sign = if text.starts_with('-') { -1 } else { 1 };
     let text = text.strip_prefix(['+', '-']).unwrap_or(text);
 

@@ -116,3 +116,32 @@ fn exponents_and_long_fractions_are_rounded_to_the_nearest_unit() {
         [Some(15), None, None]
     );
 }
+
+#[test]
+fn halves_and_quarters_are_decimals() {
+    assert_eq!(
+        ["4½", "4 ½", "½", "-1¼", "4.1½"].map(|text| parse_typed(text, 2)),
+        [Some(450), Some(450), Some(50), Some(-125), None]
+    );
+    assert_eq!(parse_typed("4½", 0), None);
+}
+
+#[test]
+fn only_the_named_unit_is_removed() {
+    for (text, unit, rest) in [
+        ("6.01 m", "m", "6.01"),
+        ("45%", "%", "45"),
+        ("-$1,200.50", "$", "-1,200.50"),
+        ("R$ -5", "R$", "-5"),
+        ("$.50", "$", ".50"),
+        ("9,50\u{a0}€", "€", "9,50"),
+        ("1½ Pts.", "pt", "1½"),
+        ("512 cm", "m", "512 cm"),
+        ("512 ms", "m", "512 ms"),
+        ("€5", "$", "€5"),
+        ("m 5", "m", "m 5"),
+    ] {
+        assert_eq!(remove_unit(text, Some(unit)), rest);
+    }
+    assert_eq!(remove_unit("45%", None), "45%");
+}

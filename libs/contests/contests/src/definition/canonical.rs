@@ -75,6 +75,8 @@ struct FieldJson<'a> {
     ignore_case: bool,
     #[serde(skip_serializing_if = "is_false")]
     round: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -237,6 +239,7 @@ fn field_json(field: &BallotField) -> FieldJson<'_> {
         removed: &field.removed,
         ignore_case: field.ignores_case,
         round: field.rounds,
+        unit: field.unit.as_deref(),
     }
 }
 
@@ -296,9 +299,11 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
 /// Describes how a tally counts, independent of its name, its title, its limits, how it breaks ties, and the
 /// spellings and later names of its texts. The order matters only for the best value.
 pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> String {
+    // Only with `min_ballots` does a sum count its values.
+    let counts_values = tally.is_sum_with_minimum() && !definition.voters.corrections;
     let mut tally = Tally {
         then: vec![],
-        min_ballots: None,
+        min_ballots: counts_values.then_some(1),
         ..tally.clone()
     };
     for Condition { field, value } in &mut tally.conditions {

@@ -1,17 +1,32 @@
 //! Finds the field that a client means by a name.
 
+use std::borrow::Cow;
+
 use document::csv::normalize_name;
 
-use super::Definition;
-use crate::spelling::fold_accents;
+use super::{Definition, MAX_TITLE_LENGTH};
+use crate::spelling::{fold_accents, join_lines};
 
 /// Names that every ballot may have in addition to the fields of its contest.
 pub const COMMON_FIELDS: [&str; 2] = ["id", "voter"];
-/// Length in bytes above which a text is no name and no title in any spelling.
-const MAX_NAME_BYTES: usize = 4096;
+/// Characters that a shortened title keeps of the end, where forms name the row of a grid of questions.
+const TITLE_END_LENGTH: usize = 60;
 
 /// Name of a field, and its title.
 pub type FieldLabel<'a> = (&'a str, Option<&'a str>);
+
+/// Returns the title for a column's name: on one line, and without its middle if it is too long.
+pub fn shorten_title(text: &str) -> Cow<'_, str> {
+    let line = join_lines(text.trim().into());
+    let length = line.chars().count();
+    if length <= MAX_TITLE_LENGTH {
+        return line;
+    }
+
+    let start = line.chars().take(MAX_TITLE_LENGTH - TITLE_END_LENGTH - 1);
+    let end = line.chars().skip(length - TITLE_END_LENGTH);
+    start.chain(['…']).chain(end).collect()
+}
 
 /// Returns the position of the field that `text` means: by its name, else by its title, else by either without accents
 /// and separators. Letter case is ignored. A text that fits two fields equally well means neither.
@@ -26,10 +41,8 @@ pub fn find_label<'a>(
     {
         return Some(position);
     }
-    if text.len() > MAX_NAME_BYTES {
-        return None;
-    }
-    let normalized = normalize_name(text);
+
+    let normalized = normalize_name(&shorten_title(text));
     let fold = |text| fold_accents(text).filter(|c| !c.is_whitespace() && !matches!(c, '-' | '_'));
     let folded: Vec<char> = fold_accents(&normalized).filter(|c| *c != '_').collect();
     let rules: [&dyn Fn(FieldLabel<'a>) -> bool; 3] = [

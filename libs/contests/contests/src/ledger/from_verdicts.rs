@@ -127,6 +127,7 @@ pub(crate) fn count_tally<'b>(
     ballots: impl Iterator<Item = &'b [FieldValue<'b>]>,
 ) -> Vec<Increment> {
     let value_counters = list_value_counters(tally);
+    let has_times = tally.measures_time(fields);
     let several = tally
         .by
         .iter()
@@ -139,14 +140,18 @@ pub(crate) fn count_tally<'b>(
             .iter()
             .all(|c| meets_condition(c, fields, values))
     }) {
-        let measured = measure_ballot(tally, values);
+        let measured = measure_ballot(tally, fields, values);
         let mut add = |choice| {
             let amounts = by_key.entry(tally_key(tally, values, choice)).or_default();
             let Some((amount, value)) = measured else {
                 return amounts.missing += 1;
             };
             *amounts.own.get_or_insert(0) += amount;
-            amounts.non_positive += i64::from(amount <= 0);
+            if amount <= 0
+                || (has_times && value == 0 && matches!(tally.measure, Measure::Average(_)))
+            {
+                amounts.non_positive += 1;
+            }
             for (counter, old) in value_counters.iter().zip(&mut amounts.values) {
                 let new = counter.sign * value;
                 *old = Some(old.map_or(new, |old| combine_amounts(&counter.name, old, new)));
@@ -225,14 +230,20 @@ fn meets_condition(
 
 /// Returns a ballot's amount for the tally's own counter, and its value for the further ones. `None` if it lacks the
 /// value.
-fn measure_ballot(tally: &Tally, values: &[FieldValue<'_>]) -> Option<(i64, i64)> {
+fn measure_ballot(
+    tally: &Tally,
+    fields: &[BallotField],
+    values: &[FieldValue<'_>],
+) -> Option<(i64, i64)> {
     let number = match tally.measure.field().and_then(|field| values.get(field)) {
         Some(FieldValue::Integer(number)) => Some(*number),
         _ => None,
     };
     match tally.measure {
         Measure::Count => Some((1, 0)),
-        Measure::Sum(_) => Some((number?, 0)),
+        Measure::Sum(_) => Some((number?, 1)),
+        // Sums and averages keep such a time, because their `order` may change later.
+        Measure::Best(_) if number == Some(0) && tally.ranks_shortest_time(fields) => None,
         Measure::Best(_) | Measure::Average(_) => Some((1, number?)),
     }
 }

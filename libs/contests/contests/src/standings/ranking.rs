@@ -22,7 +22,7 @@ pub struct Ranking {
     pub then: Vec<String>,
     /// True if the values are seconds.
     pub is_duration: bool,
-    /// Number of values that an average needs for a place.
+    /// Number of values that a sum or an average needs for a place.
     pub min_ballots: Option<u32>,
     /// Ways in which it differs from a recount, besides `others`.
     pub gaps: RankingGaps,
@@ -147,7 +147,7 @@ impl Ranking {
 pub struct RankingRow {
     /// Values of the tally's `by` fields; a missing value is empty.
     pub key: Vec<String>,
-    /// Place, from 1. A row without a value has none, nor has an average of too few values, or the row of the ballots
+    /// Place, from 1. A row without a value has none, nor has one with too few values, or the row of the ballots
     /// without any key.
     pub place: Option<u64>,
     /// Value. Only in a count is it 0 without ballots.

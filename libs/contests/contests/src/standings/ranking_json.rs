@@ -69,7 +69,7 @@ pub(super) struct RankingJson {
     /// True if the values are seconds, which `text` shows as a time; absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     duration: bool,
-    /// Number of values that an average needs for a rank, if any.
+    /// Number of values that a sum or an average needs for a rank, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     min_ballots: Option<u32>,
@@ -106,7 +106,8 @@ struct RowJson {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     decimals: Option<u8>,
     /// Rank, from 1; equal values share one. Averages are compared before they are rounded. The last rows have the rank
-    /// 0: averages of fewer values than `min_ballots`, and the ballots that lack all fields of the key.
+    /// 0: those with fewer values than `min_ballots`, lowest sums that lack a value, and the ballots that lack all fields
+    /// of the key.
     rank: u64,
     /// Number of values of an average, including dropped ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -5,11 +5,11 @@ use std::{borrow::Cow, cmp::Ordering, collections::BTreeMap};
 use super::RowValue;
 use crate::{
     Definition, decimal,
-    definition::{BallotField, Measure, Tally},
+    definition::{BallotField, Measure, Order, Tally},
     duration,
     ledger::{
-        KEY_SEPARATOR, MISSING_PREFIX, OTHERS_KEY, combine_amounts, list_counters,
-        list_value_counters,
+        KEY_SEPARATOR, MISSING_PREFIX, NON_POSITIVE_PREFIX, OTHERS_KEY, combine_amounts,
+        list_counters, list_value_counters,
     },
 };
 
@@ -30,8 +30,10 @@ pub(super) struct Fraction {
     numerator: i64,
     /// Positive; 1 unless the value is an average.
     denominator: i64,
-    /// In an average, the number of values, including dropped ones.
+    /// In an average or a sum with `min_ballots`, the number of values, including dropped ones.
     count: i64,
+    /// True if a missing result makes the value better than it should be.
+    pub(super) is_incomplete: bool,
 }
 
 impl Fraction {
@@ -39,13 +41,51 @@ impl Fraction {
         numerator: 0,
         denominator: 1,
         count: 0,
+        is_incomplete: false,
     };
 
-    /// Returns true if an average has fewer values than its tally needs for a place.
+    /// Computes the value of a row from its counters. `None` if it has no result.
+    fn compute(tally: &Tally, counters: &RowCounters, is_shortest_time: bool) -> Option<Self> {
+        let &RowCounters { own, missing, .. } = counters;
+        let zero_times = if is_shortest_time {
+            counters.non_positive
+        } else {
+            0
+        };
+
+        let (numerator, denominator, count) = match (tally.measure, counters.further.as_slice()) {
+            (Measure::Average(_), [sum, highest, lowest]) if own >= MIN_VALUES_TO_DROP => {
+                (sum - highest - lowest, own - 2, own)
+            }
+            (Measure::Average(_), [sum, ..]) => (*sum, (own - zero_times).max(1), own - zero_times),
+            (Measure::Sum(_), [count]) => (own, 1, *count),
+            (_, [best]) => (*best, 1, own),
+            _ => (own, 1, own),
+        };
+        if is_shortest_time && numerator == 0 {
+            return None;
+        }
+
+        let is_incomplete = match tally.measure {
+            Measure::Sum(_) => tally.order == Order::Ascending && missing + zero_times > 0,
+            // The zero would be dropped in place of the shortest time.
+            Measure::Average(_) => tally.drops_extremes && zero_times > 0,
+            Measure::Count | Measure::Best(_) => false,
+        };
+        Some(Self {
+            numerator,
+            denominator,
+            count,
+            is_incomplete,
+        })
+    }
+
+    /// Returns true if the row lacks values that it needs for a place.
     pub(super) fn has_too_few(self, tally: &Tally) -> bool {
-        tally
-            .min_ballots
-            .is_some_and(|needed| self.count < i64::from(needed))
+        self.is_incomplete
+            || tally
+                .min_ballots
+                .is_some_and(|needed| self.count < i64::from(needed))
     }
 
     pub(super) fn compare(self, other: Self) -> Ordering {
@@ -59,6 +99,15 @@ impl Fraction {
             / i128::from(self.denominator);
         i64::try_from((doubled + doubled.signum()) / 2).unwrap_or(i64::MAX)
     }
+}
+
+/// Amounts of the counters of one row.
+struct RowCounters {
+    own: i64,
+    /// One per counter of [`list_value_counters`].
+    further: Vec<i64>,
+    missing: i64,
+    non_positive: i64,
 }
 
 /// Decimals of the values of one tally.
@@ -81,10 +130,7 @@ impl ValueFormat {
             .measure
             .field()
             .map_or(0, |field| definition.fields[field].decimals);
-        let is_duration = tally
-            .measure
-            .field()
-            .is_some_and(|field| definition.fields[field].is_duration);
+        let is_duration = tally.measures_time(&definition.fields);
         if !matches!(tally.measure, Measure::Average(_)) {
             return Self {
                 own,
@@ -157,6 +203,7 @@ pub(super) struct TallyValues<'c> {
 
 impl<'c> TallyValues<'c> {
     pub(super) fn read(
+        definition: &Definition,
         tally: &Tally,
         fields: &[&BallotField],
         counters: &'c BTreeMap<String, i64>,
@@ -169,38 +216,29 @@ impl<'c> TallyValues<'c> {
             .iter()
             .map(|one| (one.sign, read(&one.name)))
             .collect();
-        let measure = |Keyed {
-                           id,
-                           key,
-                           value: amount,
-                       }: Keyed<'c, i64>| {
+        let missing = read(&format!("{MISSING_PREFIX}{}", tally.name));
+        let non_positive = read(&format!("{NON_POSITIVE_PREFIX}{}", tally.name));
+        let is_shortest_time = tally.ranks_shortest_time(&definition.fields);
+
+        let mut rows = Vec::new();
+        for Keyed { id, key, value } in read(&tally.name) {
             // A large entry reaches the counters in parts, so a value may be missing for a moment.
-            let values = further
+            let amounts = further
                 .iter()
                 .map(|(sign, all)| Some(sign * find_keyed(all, &id)?.value));
-            let (numerator, denominator) = match (
-                tally.measure,
-                values.collect::<Option<Vec<i64>>>()?.as_slice(),
-            ) {
-                (Measure::Average(_), [sum, highest, lowest]) if amount >= MIN_VALUES_TO_DROP => {
-                    (sum - highest - lowest, amount - 2)
-                }
-                (Measure::Average(_), [sum, ..]) => (*sum, amount.max(1)),
-                (_, [best]) => (*best, 1),
-                _ => (amount, 1),
+            let Some(further) = amounts.collect() else {
+                continue;
             };
-            Some(Keyed {
-                id,
-                key,
-                value: Some(Fraction {
-                    numerator,
-                    denominator,
-                    count: amount,
-                }),
-            })
-        };
-        let mut rows: Vec<_> = read(&tally.name).into_iter().filter_map(measure).collect();
-        let missing = read(&format!("{MISSING_PREFIX}{}", tally.name));
+
+            let counters = RowCounters {
+                own: value,
+                further,
+                missing: find_keyed(&missing, &id).map_or(0, |row| row.value),
+                non_positive: find_keyed(&non_positive, &id).map_or(0, |row| row.value),
+            };
+            let value = Fraction::compute(tally, &counters, is_shortest_time);
+            rows.push(Keyed { id, key, value });
+        }
         rows.extend(missing.into_iter().map(|Keyed { id, key, .. }| Keyed {
             id,
             key,

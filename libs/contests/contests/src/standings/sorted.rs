@@ -20,7 +20,7 @@ use crate::{
 pub(super) enum RowGroup {
     /// Rows with a value.
     Ranked,
-    /// Averages of fewer values than `min_ballots`.
+    /// Rows with fewer values than `min_ballots`, and rows that a missing result would improve.
     TooFew,
     /// The row of the ballots that lack all fields of the key. It cannot win.
     WithoutKey,
@@ -65,7 +65,7 @@ impl SortedTally {
             .collect();
         let columns: Vec<_> = tallies
             .iter()
-            .map(|one| TallyValues::read(one, &fields, counters))
+            .map(|one| TallyValues::read(definition, one, &fields, counters))
             .collect();
         let mut rows = list_rows(definition, tally, &fields, &columns);
         let compare = |one: &SortedRow, other: &SortedRow| {
@@ -191,7 +191,7 @@ fn list_rows(
         };
         let then = columns[1..]
             .iter()
-            .map(|column| column.find_value(&id))
+            .map(|column| column.find_value(&id).filter(|value| !value.is_incomplete))
             .collect();
         Some(SortedRow {
             key: key.into(),

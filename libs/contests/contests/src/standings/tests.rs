@@ -1,5 +1,5 @@
 use super::*;
-use crate::{ledger::KEY_SEPARATOR, samples};
+use crate::{Definition, ledger::KEY_SEPARATOR, samples};
 
 fn counts(values: &[(&str, i64)]) -> Counts {
     let counter = |name: &str| name.replace('/', &KEY_SEPARATOR.to_string());
@@ -173,5 +173,84 @@ fn the_only_row_of_a_tally_without_fields_has_an_empty_key() {
             place: Some(1),
             ..RankingRow::default()
         }]
+    );
+}
+
+fn define_tour(tally: &str) -> Definition {
+    let fields = "{rider: {type: string}, time: {type: duration, optional: true}}";
+    let text = format!(
+        "{{name: tour, title: Tour, kind: scores, fields: {fields}, tallies: {{all: {{by: [rider], {tally}}}}}}}"
+    );
+    Definition::parse(&text).unwrap()
+}
+
+/// Ranks results such as `Ana=24:43`, and returns the place, rider and value of each row.
+fn rank_tour(tally: &str, results: &str) -> String {
+    let definition = define_tour(tally);
+    let mut counts = Counts::default();
+    for result in results.split(' ') {
+        let (rider, time) = result.split_once('=').unwrap();
+        let json = format!(r#"{{"rider": "{rider}", "time": "{time}"}}"#);
+        let ballot = definition.parse_ballot(json.as_bytes(), None).unwrap();
+        counts.add_ballot(&definition, &ballot.values);
+    }
+
+    let standings = Standings::rank(&definition, &counts, OPEN, StandingsFilter::default());
+    let rows = standings.tallies["all"].rows.iter();
+    let rows = rows.map(|row| {
+        format!(
+            "{}/{}/{}",
+            row.format_place(),
+            row.key[0],
+            row.format_value()
+        )
+    });
+    rows.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_rider_who_gives_up_has_no_place_in_the_lowest_sum() {
+    for gap in ["DNF", "0:00:00"] {
+        let results = format!("Ana=5:00 Ana=6:00 Bo=4:00 Bo={gap}");
+        assert_eq!(
+            rank_tour("sum: time, order: ascending", &results),
+            "1/Ana/11:00 /Bo/4:00"
+        );
+        assert_eq!(
+            rank_tour("sum: time, order: descending", &results),
+            "1/Ana/11:00 2/Bo/4:00"
+        );
+    }
+}
+
+#[test]
+fn a_sum_of_too_few_values_has_no_place() {
+    assert_eq!(
+        rank_tour(
+            "sum: time, order: ascending, min_ballots: 2",
+            "Ana=5:00 Ana=6:00 Bo=4:00"
+        ),
+        "1/Ana/11:00 /Bo/4:00"
+    );
+
+    let [none, two, three] = ["", ", min_ballots: 2", ", min_ballots: 3"]
+        .map(|minimum| define_tour(&format!("sum: time{minimum}")));
+    assert_eq!(two.find_redefined_tally(&none), Some("all"));
+    assert_eq!(three.find_redefined_tally(&two), None);
+}
+
+#[test]
+fn a_time_of_zero_is_no_result_if_the_shortest_wins() {
+    let results = "Ana=5:00 Bo=0:00 Cy=0:00 Cy=6:00";
+    for tally in ["best: time", "average: time, order: ascending"] {
+        assert_eq!(
+            rank_tour(tally, results),
+            "1/Ana/5:00 2/Cy/6:00 /Bo/",
+            "{tally}"
+        );
+    }
+    assert_eq!(
+        rank_tour("average: time, order: descending", results),
+        "1/Ana/5:00 2/Cy/3:00 3/Bo/0.00"
     );
 }

@@ -179,8 +179,11 @@ fn read_tally<'n>(
     let min_ballots = map
         .get("min_ballots")
         .and_then(|at| reader.count(at, 1..=MAX_MIN_BALLOTS));
-    if let (Some(at), None) = (map.get("min_ballots"), map.get("average")) {
-        reader.report_problem(at, "contradiction", "`min_ballots` requires `average`");
+    if let Some(at) = map.get("min_ballots")
+        && map.get("sum").or(map.get("average")).is_none()
+    {
+        let message = "`min_ballots` requires `sum` or `average`";
+        reader.report_problem(at, "contradiction", message);
     }
     let order = read_order(reader, at, &map, measure, fields);
     let conditions = map

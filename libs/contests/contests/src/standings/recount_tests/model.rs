@@ -248,7 +248,15 @@ impl Model {
                 .map(|(value, (rule, _))| value.map(|v| if rule.is_ascending { -v } else { v }));
             signed.collect::<Vec<_>>()
         };
-        let has_place = |key: &[String], values: &[Option<f64>]| key != [""] && values[0].is_some();
+        let lacks_points = |key: &[String]| {
+            let points = columns[0].1.get(key);
+            rule.measure == "sum"
+                && rule.is_ascending
+                && points.is_some_and(|all| all.contains(&None))
+        };
+        let has_place = |key: &[String], values: &[Option<f64>]| {
+            key != [""] && values[0].is_some() && !lacks_points(key)
+        };
         let describe = |(key, values): (&Vec<String>, &Vec<Option<f64>>)| {
             let better = rows
                 .iter()

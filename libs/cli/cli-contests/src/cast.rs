@@ -10,6 +10,7 @@ pub(crate) mod exported;
 mod file_rows;
 mod heading;
 mod journal;
+pub(crate) mod notation;
 mod print;
 mod problems;
 mod progress;
@@ -19,7 +20,6 @@ mod request;
 pub(crate) mod rounding;
 mod row_numbers;
 mod send;
-mod thousands;
 pub mod values;
 mod voter_case;
 mod workbook;
@@ -120,11 +120,12 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     let expected = ExpectedColumns {
         contest: contest.as_ref(),
         ignored: &options.reading.ignored_columns,
+        decimal_mark: options.reading.decimal_mark,
     };
     let records = Records::open(&file, format, &expected)?;
     records.report_title(&file);
     if options.print {
-        rounding::report_rounding(&file, format, &expected)?;
+        rounding::check_rounding(&file, format, &expected)?;
         return print::print_ballots(&file, format, records, &expected, ui);
     }
     let refused = options
@@ -155,8 +156,8 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     {
         numbers.refuse_used_ids(client, &name, &file).await?;
     }
-    voter_case::warn_about_letter_case(&file, format, &expected)?;
-    rounding::report_rounding(&file, format, &expected)?;
+    voter_case::check_letter_case(&file, format, &expected)?;
+    rounding::check_rounding(&file, format, &expected)?;
 
     let retrying = client.clone().retry_for(RETRY_TIME);
     let source = BallotFile {
@@ -366,6 +367,9 @@ fn suggest_correction(
         }
         let ignored = options.reading.ignored_columns.iter();
         command.extend(ignored.map(|name| format!(" --ignore-column {}", quote_text(name))));
+        if let Some(mark) = options.reading.decimal_mark {
+            command += &format!(" --decimal-mark {}", mark.to_char());
+        }
         command.extend(options.keep_ids.then_some(" --keep-ids"));
         let shown = path.display();
         return failure.hint(format_args!(

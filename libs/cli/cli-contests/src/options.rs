@@ -5,7 +5,7 @@ mod contest;
 mod init;
 mod organizer;
 
-pub use cast::{CastOptions, ReadingOptions, RowSelection};
+pub use cast::{CastOptions, DecimalMark, ReadingOptions, RowSelection};
 pub use contest::{
     BallotLogOptions, BallotOptions, ContestCommand, ExportOptions, FileFormat, FormulaOptions,
     GateOptions, GenerateOptions, StandingsOptions, parse_pair,

@@ -11,6 +11,7 @@ use document::csv::normalize_name;
 use serde_json::Value;
 
 use super::{Fields, exported::ExportColumn};
+use crate::options::DecimalMark;
 
 /// Names that pandas and R give a column of row numbers when they read it.
 const ROW_NUMBER_NAMES: [&str; 2] = ["Unnamed: 0", "...1"];
@@ -34,6 +35,8 @@ pub struct ExpectedColumns<'a> {
     pub contest: Option<&'a Contest>,
     /// Names of columns to skip.
     pub ignored: &'a [String],
+    /// Decimal mark, if the user has named it.
+    pub decimal_mark: Option<DecimalMark>,
 }
 
 impl ExpectedColumns<'_> {

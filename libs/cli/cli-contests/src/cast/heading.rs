@@ -16,6 +16,7 @@ use super::{
     text::TextFile,
     unreadable,
 };
+use crate::options::DecimalMark;
 
 mod failures;
 #[cfg(test)]
@@ -37,8 +38,8 @@ pub struct Heading {
     pub text: Vec<u8>,
     /// Name of the column with ids, as the file spells it.
     pub id_column: Option<String>,
-    /// For each column, the separator of thousands that its cells have shown.
-    pub separators: Vec<Option<char>>,
+    /// Line of a second header row, which is skipped.
+    pub second_line: Option<u64>,
     /// Decimal fields, each with the range of its whole numbers.
     decimal_fields: Vec<(String, RangeInclusive<i64>)>,
 }
@@ -109,7 +110,7 @@ impl Heading {
         Ok(Some(Self {
             id_column: best.find_id_column(),
             decimal_fields: expected.list_decimal_fields(),
-            separators: vec![],
+            second_line: None,
             dialect: best.dialect,
             columns: best.columns,
             line_below_title: (position > 0).then_some(best.row.line),
@@ -123,12 +124,17 @@ impl Heading {
         let Some((_, range)) = self.decimal_fields.iter().find(|(name, _)| name == field) else {
             return false;
         };
-        let separator = if self.dialect.separators == b";" {
-            '.'
-        } else {
-            ','
-        };
+        let separator = self.find_usual_mark().to_separator();
         parse_grouped(cell, separator).is_some_and(|number| range.contains(&number))
+    }
+
+    /// Returns the decimal mark that goes with the separator of cells.
+    pub fn find_usual_mark(&self) -> DecimalMark {
+        if self.dialect.separators == b";" {
+            DecimalMark::Comma
+        } else {
+            DecimalMark::Point
+        }
     }
 }
 

@@ -2,31 +2,30 @@
 
 use std::{
     borrow::Cow,
+    collections::HashMap,
     fmt,
     io::{self, BufRead, BufReader, Read as _},
 };
 
 use cli_base::{failure::Failure, report};
-use contests::{
-    decimal::parse_grouped,
-    definition::{COMMON_FIELDS, FieldType},
-    export::ExportedRow,
-};
+use contests::export::ExportedRow;
 use document::csv::{read_row, remove_byte_order_mark, split_cells, unescape_formula};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Value, value::RawValue};
 
+use self::survey::survey_table;
 use super::{
     Fields,
     columns::{Column, ColumnNames, ExpectedColumns},
     exported::ExportReader,
     heading::Heading,
+    notation::Notations,
     text::{TextFile, TextReader},
-    thousands::NotationSurvey,
     unreadable,
 };
-use crate::options::FileFormat;
+use crate::options::{DecimalMark, FileFormat};
 
+mod survey;
 #[cfg(test)]
 mod tests;
 
@@ -47,6 +46,7 @@ pub struct FileBallot {
 pub struct Records {
     source: Source,
     names: ColumnNames,
+    notations: Notations,
     /// Reads the rows of an export.
     pub export: ExportReader,
     /// Line read last, from 1; in a JSON array the position of the last ballot.
@@ -75,10 +75,13 @@ impl Records {
         let failed = |e: io::Error| unreadable(file.path(), &e);
         let mut reader = file.open().map_err(failed)?;
         let mut line = 0;
+        let mut surveys = HashMap::new();
+        let mut usual_mark = DecimalMark::Point;
         let source = match format {
             FileFormat::Csv => match Heading::read(file, &mut reader, &mut line, expected)? {
                 Some(mut heading) => {
-                    heading.separators = survey_table(file, &heading, line, expected)?;
+                    surveys = survey_table(file, &mut heading, line, expected)?;
+                    usual_mark = heading.find_usual_mark();
                     Source::Table(reader, heading)
                 }
                 None => Source::Empty,
@@ -95,33 +98,40 @@ impl Records {
         let voter = Column::Field("voter".to_owned());
         let has_voters =
             matches!(&source, Source::Table(_, heading) if heading.columns.contains(&voter));
-        let needs_voters = expected
-            .definition()
+        let definition = expected.definition();
+        let needs_voters = definition
+            .as_ref()
             .is_some_and(|definition| definition.voters.required);
         let export = ExportReader::new(needs_voters && !has_voters);
         Ok(Self {
             source,
             names: expected.list_names(),
+            notations: Notations::new(
+                definition.as_ref(),
+                &surveys,
+                usual_mark,
+                expected.decimal_mark,
+            ),
             export,
             line,
             file_bytes: file.bytes,
         })
     }
 
-    /// Prints a note if a title or comments above a table's heading are skipped.
+    /// Prints a note if a title or comments above a table's heading are skipped, or a second header row below it.
     pub fn report_title(&self, file: &TextFile) {
-        if let Source::Table(
-            _,
-            Heading {
-                line_below_title: Some(line),
-                ..
-            },
-        ) = &self.source
-        {
+        let Source::Table(_, heading) = &self.source else {
+            return;
+        };
+
+        let path = file.path().display();
+        if let Some(line) = heading.line_below_title {
             report!(
-                "note: the header row of {} is in line {line}; the lines above it are skipped",
-                file.path().display()
+                "note: the header row of {path} is in line {line}; the lines above it are skipped"
             );
+        }
+        if let Some(line) = heading.second_line {
+            report!("note: line {line} of {path} is a second header row, and is skipped");
         }
     }
 
@@ -189,11 +199,14 @@ impl Records {
                     return Ok(None);
                 };
                 let ballot = match parse_row(heading, &row.text) {
+                    _ if heading.second_line == Some(row.line) => None,
                     Some(Ok(exported)) if ExportedRow::is_row(&exported) => {
                         self.export.read_row(exported, row.line).map(Ok)
                     }
                     other => other,
                 };
+                let ballot =
+                    ballot.map(|ballot| self.notations.rewrite_numbers(ballot?, Some(heading)));
                 return Ok(Some(FileBallot {
                     line: row.line,
                     ballot,
@@ -216,7 +229,8 @@ impl Records {
             Ok(object) => object,
             Err(problem) => return Some(Err(problem)),
         };
-        Some(self.names.rename_keys(object))
+        let renamed = self.names.rename_keys(object);
+        Some(renamed.and_then(|ballot| self.notations.rewrite_numbers(ballot, None)))
     }
 }
 
@@ -288,66 +302,6 @@ fn name_cause(json: &[u8], error: &serde_json::Error) -> String {
     format!("; {cause}")
 }
 
-/// Returns the separator of thousands of each numeric column below the heading's line. Refuses a table with a quote
-/// that is never closed: all rows after it would be read as one cell.
-fn survey_table(
-    file: &TextFile,
-    heading: &Heading,
-    heading_line: u64,
-    expected: &ExpectedColumns<'_>,
-) -> Result<Vec<Option<char>>, Failure> {
-    let definition = expected.definition();
-    let may_be_numeric = |column: &Column| match (column, &definition) {
-        (Column::Field(name), Some(contest)) => {
-            contest.field_position(name).is_some_and(|position| {
-                matches!(
-                    contest.fields[position].field_type,
-                    FieldType::Integer { .. }
-                )
-            })
-        }
-        (Column::Field(name), None) => !COMMON_FIELDS.contains(&name.as_str()),
-        _ => false,
-    };
-    let mut surveys: Vec<_> = heading
-        .columns
-        .iter()
-        .map(|column| may_be_numeric(column).then(NotationSurvey::default))
-        .collect();
-
-    let failed = |e: io::Error| unreadable(file.path(), &e);
-    let mut reader = file.open().map_err(failed)?;
-    let mut lines = 0;
-    while let Some(row) = read_row(&mut reader, heading.dialect, &mut lines).map_err(failed)? {
-        if row.open {
-            let place = format!("{}:{}", file.path().display(), row.line);
-            return Err(Failure::usage(format!(
-                "{place}: a quote opens a text here and is never closed; nothing was cast"
-            ))
-            .hint("close it, or write the quote twice and the whole text in quotes"));
-        }
-
-        if row.line > heading_line && surveys.iter().any(Option::is_some) {
-            let cells = split_cells(&String::from_utf8_lossy(&row.text), heading.dialect);
-            for (survey, cell) in surveys.iter_mut().zip(cells) {
-                survey
-                    .iter_mut()
-                    .for_each(|survey| survey.add_cell(cell.trim()));
-            }
-        }
-    }
-
-    let usual_mark = if heading.dialect.separators == b";" {
-        ','
-    } else {
-        '.'
-    };
-    Ok(surveys
-        .iter()
-        .map(|survey| survey.as_ref()?.find_separator(usual_mark))
-        .collect())
-}
-
 /// Parses a row of a table, that of an export as its JSON. Returns `None` for an empty row. Ignored columns do
 /// not count: spreadsheets often have numbers or times there for rows without a ballot.
 fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
@@ -366,20 +320,8 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
         if let Cow::Owned(original) = unescape_formula(&cell) {
             cell = original;
         }
-        if let Some(&Some(separator)) = heading.separators.get(at)
-            && parse_grouped(cell.trim(), separator).is_some()
-        {
-            cell.retain(|character| character != separator);
-        }
 
         match heading.columns.get(at) {
-            Some(Column::Field(name)) if heading.may_be_thousands(name, &cell) => {
-                let advice =
-                    "write numbers without thousands separators, and decimals with the other mark";
-                return Some(Err(format!(
-                    "{name}: `{cell}` may be thousands or decimals; {advice} [wrong_type]"
-                )));
-            }
             Some(Column::Field(name)) => {
                 fields.insert(name.clone(), cell.into());
             }

@@ -10,7 +10,7 @@ use contests::{
 };
 use serde_json::Value;
 
-use super::Fields;
+use super::{Fields, notation::DECIMAL_MARK_ADVICE};
 
 #[cfg(test)]
 mod tests;
@@ -103,9 +103,12 @@ fn convert_number(value: Value, decimals: u8, notation: Notation) -> Result<Valu
             };
             let is_grouped = value.is_string() && decimal::has_thousands_separators(&text);
             let advice = if is_grouped {
-                "; write numbers without thousands separators"
+                format!("; it may have thousands separators, so {DECIMAL_MARK_ADVICE}")
+            } else if decimal::split_unit(&text).is_some() && !matches!(notation, Notation::Time) {
+                "; all numbers need the same unit, which the field may name as its `unit`"
+                    .to_owned()
             } else {
-                ""
+                String::new()
             };
             format!(
                 "expected {expected}, found `{}`{advice} [wrong_type]",

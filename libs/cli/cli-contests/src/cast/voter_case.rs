@@ -1,8 +1,8 @@
-//! Warns about voters whose names differ only in letter case, if the contest gives each of them ballots of their own.
+//! Refuses a file with voters whose names differ only in letter case, if the contest gives each of them ballots of their own.
 
 use std::collections::HashMap;
 
-use cli_base::{CommandResult, report, ui::format_count};
+use cli_base::{CommandResult, failure::Failure, ui::format_count};
 use contests::spelling::normalized;
 use serde_json::Value;
 
@@ -14,8 +14,8 @@ use crate::options::FileFormat;
 /// Maximum number of voters that are remembered, which takes about 50 MB.
 const MAX_REMEMBERED_VOTERS: usize = 1_000_000;
 
-/// Prints one warning for the whole file. It names lines instead of voters, who may be hidden.
-pub fn warn_about_letter_case(
+/// Fails if the file has such voters. The message names lines instead of voters, who may be hidden.
+pub fn check_letter_case(
     file: &TextFile,
     format: FileFormat,
     expected: &ExpectedColumns<'_>,
@@ -61,12 +61,16 @@ pub fn warn_about_letter_case(
         } else {
             "lines"
         };
-        report!(
-            "warning: {}: voters that differ only in letter case count as different people ({}, first in {unit} {first} \
-             and {second}); to treat them as one, a contest needs `voters: {{ignore_case: true}}` before its first ballot",
+        let message = format!(
+            "{}: voters that differ only in letter case would count as different people ({}, first in {unit} {first} \
+             and {second}); nothing was sent",
             file.path().display(),
             format_count(ballots, "ballot"),
         );
+        return Err(Failure::usage(message).hint(
+            "spell each voter in one way, or give the contest `voters: {ignore_case: true}` before its first ballot; \
+             if they are different people, give them different names",
+        ));
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::{
     fs::{self, OpenOptions},
-    io::{self, Write as _},
+    io::{self, IsTerminal as _, Write as _},
     path::{Path, PathBuf},
 };
 
@@ -47,16 +47,17 @@ pub fn init(options: &InitOptions, ui: &mut Ui) -> CommandResult {
         );
     }
 
+    let can_ask = io::stdin().is_terminal() && io::stderr().is_terminal();
     let fitted = options
         .from
         .as_deref()
-        .map(|ballots| fit_contest(ballots, options))
+        .map(|ballots| fit_contest(ballots, options, can_ask, ui))
         .transpose()?;
     let text = match (&fitted, options.kind) {
         (Some(fitted), _) => fitted.text.clone(),
         (None, _) if options.reading != ReadingOptions::default() => {
             return Err(Failure::usage(
-                "--format, --sheet, --encoding and --ignore-column need --from FILE",
+                "--format, --sheet, --encoding, --ignore-column and --decimal-mark need --from FILE",
             ));
         }
         (None, KindName::Votes) => fill_template(VOTES_TEMPLATE, name),

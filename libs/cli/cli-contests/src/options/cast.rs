@@ -48,6 +48,38 @@ pub struct ReadingOptions {
     /// Skip a column, or a key of JSON objects, that is no field of the contest; may be repeated.
     #[arg(long = "ignore-column", value_name = "NAME")]
     pub ignored_columns: Vec<String>,
+    /// Decimal mark of the file, which settles numbers such as 14.566 and 1,015. The other mark separates thousands.
+    #[arg(long, value_enum, value_name = "MARK")]
+    pub decimal_mark: Option<DecimalMark>,
+}
+
+/// Mark before the decimals of a number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum DecimalMark {
+    /// As in 1,200.5; may be written as `.`.
+    #[value(alias = ".", alias = "dot")]
+    Point,
+    /// As in 1.200,5; may be written as `,`.
+    #[value(alias = ",")]
+    Comma,
+}
+
+impl DecimalMark {
+    /// Returns its character.
+    pub fn to_char(self) -> char {
+        match self {
+            Self::Point => '.',
+            Self::Comma => ',',
+        }
+    }
+
+    /// Returns the separator of thousands that goes with it.
+    pub fn to_separator(self) -> char {
+        match self {
+            Self::Point => ',',
+            Self::Comma => '.',
+        }
+    }
 }
 
 /// Rows of a file of ballots.

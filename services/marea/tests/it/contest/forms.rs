@@ -97,8 +97,8 @@ fn a_later_export_of_the_same_form_counts_each_answer_once() {
 }
 
 #[test]
-fn voters_that_differ_in_letter_case_are_one_or_get_a_warning() {
-    for (ignores_case, counted) in [(false, 3), (true, 2)] {
+fn voters_that_differ_in_letter_case_are_one_or_are_refused() {
+    for ignores_case in [false, true] {
         let live = Live::with_contest(&format!(
             "{PIES}voters: {{max_ballots: 1, ignore_case: {ignores_case}}}\n"
         ));
@@ -107,14 +107,36 @@ fn voters_that_differ_in_letter_case_are_one_or_get_a_warning() {
             "voter,pie\nrosa@example.org,Plum\nteo@example.org,Plum\nRosa@example.org,Plum\n",
         );
         let ran = live.run("cast fair.csv");
-        assert_eq!(
-            (ran.code, ran.err.contains("first in lines 2 and 4")),
-            (0, !ignores_case),
-            "{}",
-            ran.err
-        );
-        assert_eq!(live.rank(counted), [format!("1,Plum,{counted}")]);
+        if ignores_case {
+            assert_eq!(ran.code, 0, "{}", ran.err);
+            assert_eq!(live.rank(2), ["1,Plum,2"]);
+        } else {
+            assert_eq!((ran.code, ran.out.as_str()), (2, ""));
+            assert!(ran.err.contains("first in lines 2 and 4"), "{}", ran.err);
+        }
     }
+}
+
+#[test]
+fn cast_takes_a_decimal_mark_and_one_unit_per_column() {
+    let live = Live::with_contest(
+        "fields: {farm: {type: string}, kilos: {type: decimal, round: true, min: 0, max: 9999}}\n\
+         tallies: {kilos: {by: [farm], sum: kilos}}\n",
+    );
+    live.write("fair.close.csv", "farm,kilos\nHill,0.501\nMill,0.502\n");
+    let tied = live.run("cast fair.close.csv");
+    assert!(
+        tied.code == 2 && tied.err.contains("would tie"),
+        "{}",
+        tied.err
+    );
+
+    live.write("fair.csv", "farm\tkilos\nHill\t1,015 kg\nMill\t4½ kg\n");
+    let unclear = live.run("cast fair.csv");
+    assert!(unclear.err.contains("--decimal-mark"), "{}", unclear.err);
+
+    ok(live.run("cast fair.csv --decimal-mark point"));
+    assert_eq!(live.rank(2), ["1,Hill,1015.00", "2,Mill,4.50"]);
 }
 
 #[test]

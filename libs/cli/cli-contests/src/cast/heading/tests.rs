@@ -26,6 +26,7 @@ fn read_for(contest: &Contest, text: &str, ignored: &[&str]) -> Result<Heading, 
     let expected = ExpectedColumns {
         contest: Some(contest),
         ignored: &ignored,
+        decimal_mark: None,
     };
     let read = Heading::read(
         &file,

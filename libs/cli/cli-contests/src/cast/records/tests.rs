@@ -14,6 +14,7 @@ fn open(text: &str, format: FileFormat, ignored: &[String]) -> Records {
         &ExpectedColumns {
             contest: None,
             ignored,
+            decimal_mark: None,
         },
     )
     .expect("ballots")

@@ -43,7 +43,7 @@ fn whole_numbers_are_read_as_spreadsheets_and_tools_write_them() {
 #[test]
 fn ambiguous_numbers_are_refused() {
     for text in [
-        "4.5", "3,5", "1.98E+03", "2E+03", "five", "n/a", "NaN", "5 stars", ".0", "1e99",
+        "4.5", "3,5", "1.98E+03", "2E+03", "five", "n/a", "NaN", ".0", "1e99",
     ] {
         let refused = converted(json!({ "stars": text })).expect_err(text);
         assert_eq!(
@@ -97,10 +97,7 @@ fn thousands_are_never_read_as_units() {
     for text in ["12.000", "1,000", "2.500", "-5.000"] {
         for field in ["stars", "mark"] {
             let refused = converted(json!({ field: text })).expect_err(text);
-            assert!(
-                refused.contains("without thousands separators"),
-                "{refused}"
-            );
+            assert!(refused.contains("--decimal-mark"), "{refused}");
         }
     }
     assert_eq!(

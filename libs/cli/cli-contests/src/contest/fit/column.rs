@@ -1,20 +1,23 @@
 //! Finds the type of a column from its values.
 
-use std::collections::BTreeSet;
+mod notes;
+
+use std::{cell::OnceCell, collections::BTreeSet};
 
 use contests::{
-    decimal,
-    definition::{DEFAULT_TEXT_LENGTH, MAX_TALLY_KEYS, MAX_TEXT_LENGTH, MAX_VALUES},
+    decimal::{self, MAX_DECIMALS},
+    definition::{DEFAULT_TEXT_LENGTH, MAX_TALLY_KEYS, MAX_TEXT_LENGTH, MAX_VALUES, Measure},
     duration,
     spelling::{fold_accents, join_lines},
 };
-use document::amounts::{format_count, format_phrase};
 use serde_json::Value;
 
 use super::{
     choices::split_choices,
     numbers::{NumberSurvey, NumberType},
+    survey::MAX_KEPT_ROWS,
 };
+use crate::cast::notation::UnitSurvey;
 
 /// Characters of a value that a message shows.
 const MAX_SHOWN_LENGTH: usize = 40;
@@ -32,6 +35,27 @@ const PHONE_WORDS: [&str; 7] = [
 const MIN_PHONE_DIGITS: usize = 7;
 /// Fewest rows from which consecutive numbers are taken for row numbers.
 const MIN_NUMBERED_ROWS: u64 = 4;
+
+/// What a tally does with the values of a column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ColumnUse {
+    /// Adds them up, also for an average.
+    Summed,
+    /// Compares them.
+    Best,
+    /// Counts them, or nothing. Then `007` and `5 km` are texts.
+    Other,
+}
+
+impl ColumnUse {
+    pub fn of_measure(measure: Measure) -> Self {
+        match measure {
+            Measure::Sum(_) | Measure::Average(_) => Self::Summed,
+            Measure::Best(_) => Self::Best,
+            Measure::Count => Self::Other,
+        }
+    }
+}
 
 /// Type of a field that takes all values of a column, and later ones.
 #[derive(Debug, PartialEq, Eq)]
@@ -60,17 +84,23 @@ impl FittingType {
 pub struct ColumnSurvey {
     /// Name in the file.
     pub heading: String,
+    /// Words of the heading, in lower case and without accents. `movieId` has two.
+    pub words: Vec<String>,
     /// Number of ballots with a value.
     pub filled: u64,
     numbers: NumberSurvey,
     times: NumberSurvey,
     /// True if a time has a colon, and so is no number.
-    has_clock: bool,
+    pub has_clock: bool,
+    units: UnitSurvey,
     /// Number of marks for a missing number, and the first of them.
     marks: u64,
     first_mark: Option<String>,
     /// First value that is no number, no time and no such mark.
     first_text: Option<String>,
+    /// First and last row with such a value.
+    pub first_text_row: Option<usize>,
+    pub last_text_row: Option<usize>,
     /// True if a value is not the number after the one before it.
     is_unordered: bool,
     last_number: Option<u64>,
@@ -79,17 +109,23 @@ pub struct ColumnSurvey {
     longest: usize,
     /// Different values, up to the most rows that a tally can have.
     different: BTreeSet<String>,
+    /// Cells of the kept rows, up to the last one that is filled.
+    cells: Vec<Box<str>>,
+    /// Numbers or seconds in `cells`. Parsed when they are first needed.
+    parsed: OnceCell<Vec<Option<f64>>>,
 }
 
 impl ColumnSurvey {
     pub fn new(heading: &str) -> Self {
         Self {
             heading: heading.to_owned(),
+            words: split_words(heading),
             ..Self::default()
         }
     }
 
-    pub fn add_value(&mut self, value: &Value) {
+    /// Adds the value of a row. Rows that are not kept all have the number [`MAX_KEPT_ROWS`].
+    pub fn add_value(&mut self, value: &Value, row: usize) {
         let text = match value {
             Value::Null => return,
             Value::Array(items) => return self.add_list(items),
@@ -109,7 +145,9 @@ impl ColumnSurvey {
         });
         self.last_number = number;
 
-        let is_number = self.numbers.add_number(&text, value.is_number());
+        let is_number = self
+            .numbers
+            .add_number(&self.units.take_unit(&text), value.is_number());
         let is_clock = self.times.add_time(&text) && text.contains(':');
         self.has_clock |= is_clock;
         if decimal::is_missing_mark(&text) {
@@ -118,6 +156,13 @@ impl ColumnSurvey {
         } else if !is_number && !is_clock {
             self.first_text
                 .get_or_insert_with(|| text.chars().take(MAX_SHOWN_LENGTH).collect());
+            self.first_text_row.get_or_insert(row);
+            self.last_text_row = Some(row);
+        }
+
+        if row < MAX_KEPT_ROWS {
+            self.cells.resize(row, Box::default());
+            self.cells.push(text.as_str().into());
         }
         self.remember(text);
     }
@@ -140,8 +185,7 @@ impl ColumnSurvey {
         }
     }
 
-    /// `is_summed` says that a tally must be able to add up the values.
-    pub fn find_type(&self, is_summed: bool) -> FittingType {
+    pub fn find_type(&self, usage: ColumnUse) -> FittingType {
         if self.has_lists && (1..=MAX_VALUES).contains(&self.different.len()) {
             return FittingType::Choices(self.different.iter().cloned().collect());
         }
@@ -156,8 +200,13 @@ impl ColumnSurvey {
         {
             return FittingType::Duration { decimals };
         }
+        let has_fitting_unit = self
+            .units
+            .find_unit()
+            .is_ok_and(|unit| unit.is_none() || usage != ColumnUse::Other);
         if self.numbers.count == values
-            && let Some(number) = self.numbers.fit_number(is_summed)
+            && has_fitting_unit
+            && let Some(number) = self.numbers.fit_number(usage)
         {
             return FittingType::Number(number);
         }
@@ -188,99 +237,65 @@ impl ColumnSurvey {
         self.filled < ballots || (field_type.is_numeric() && self.marks > 0)
     }
 
-    /// Returns the notes and warnings about how the column is read.
-    pub fn list_remarks(&self, field_type: &FittingType) -> Vec<String> {
-        let heading = &self.heading;
-        let mut remarks = Vec::new();
-        match field_type {
-            FittingType::Text { .. } => {
-                if let Some(reason) = self.explain_text() {
-                    remarks.push(format!(
-                        "warning: `{heading}` is read as text, because {reason}"
-                    ));
-                }
-                if split_choices(&self.different, '|').is_some() {
-                    remarks.push(format!(
-                        "warning: `{heading}` seems to have several choices per cell, but each cell counts as one; for a \
-                         field with `max_choices`, replace `|` by `;`"
-                    ));
-                }
-            }
-            FittingType::Choices(values) if !self.has_lists => {
-                let choices = format_count(values.len(), "choice");
-                remarks.push(format!(
-                    "note: `{heading}` has several of {choices} per cell; with `max_choices`, each counts in its own row"
-                ));
-            }
-            _ => {}
-        }
-
-        if let Some(mark) = self.first_mark.as_ref().filter(|_| field_type.is_numeric()) {
-            let cells = format_phrase(self.marks, "cell has", "cells have");
-            remarks.push(format!(
-                "note: in `{heading}`, {cells} a mark such as `{mark}`, which is read as no value"
-            ));
-        }
-        remarks
+    /// Returns the unit of all its numbers.
+    pub fn find_unit(&self) -> Option<&str> {
+        self.units.find_unit().ok().flatten()
     }
 
-    /// Says why a column in which most values are numbers or times is a text all the same.
-    pub fn explain_text(&self) -> Option<String> {
-        let numeric = self.numbers.count.max(self.times.count);
-        if 2 * numeric <= self.filled - self.marks || self.has_lists || self.is_personal() {
-            return None;
-        }
-
-        let expected = if self.has_clock { "time" } else { "number" };
-        Some(match &self.first_text {
-            Some(text) => {
-                format!(
-                    "`{text}` is no {expected}; correct or empty such cells, or remove a title above the header row"
-                )
-            }
-            None if self.has_clock => {
-                "its times are too long, or mixed with other numbers".to_owned()
-            }
-            None => match self
-                .different
-                .iter()
-                .find(|text| decimal::has_thousands_separators(text))
-            {
-                Some(text) => format!(
-                    "`{text}` may have thousands or decimals; remove the separators of thousands"
-                ),
-                None => "its numbers are too long, or look like telephone numbers".to_owned(),
-            },
-        })
+    pub fn has_mixed_units(&self) -> bool {
+        self.units.find_unit().is_err()
     }
 
-    /// Says why the column has no values that a ranking could compare.
-    pub fn explain_lack_of_numbers(&self) -> String {
-        match (self.explain_text(), &self.first_text) {
-            (Some(reason), _) => reason,
-            (None, Some(text)) => {
-                format!("it has texts such as `{text}`; expected numbers or times without a unit")
-            }
-            (None, None) => "it has no numbers".to_owned(),
-        }
+    /// Returns the number of values that are numbers or times.
+    pub fn count_numeric(&self) -> u64 {
+        self.numbers.count.max(self.times.count)
     }
 
-    /// Returns the words of the heading, in lower case and without accents. `movieId` has two.
-    pub fn list_words(&self) -> Vec<String> {
-        let mut spaced = String::new();
-        for character in self.heading.chars() {
-            if character.is_uppercase() && spaced.ends_with(char::is_lowercase) {
-                spaced.push(' ');
-            }
-            spaced.push(character);
-        }
+    pub fn is_mostly_numeric(&self) -> bool {
+        !self.has_lists && 2 * self.count_numeric() > self.filled - self.marks
+    }
 
-        let letters: String = fold_accents(&spaced).collect();
-        letters
-            .split(|c: char| !c.is_alphabetic())
-            .filter(|word| !word.is_empty())
-            .map(str::to_owned)
-            .collect()
+    /// Returns true if most kept cells that have a value pass a test.
+    pub fn is_mostly(&self, test: impl Fn(&str) -> bool) -> bool {
+        let filled = self
+            .cells
+            .iter()
+            .filter(|cell| !cell.is_empty() && !decimal::is_missing_mark(cell));
+        let (passed, failed): (Vec<_>, Vec<_>) = filled.partition(|cell| test(cell));
+        passed.len() > failed.len()
+    }
+
+    /// Returns the number of kept rows up to its last value.
+    pub fn count_cells(&self) -> usize {
+        self.cells.len()
+    }
+
+    pub fn read_cell(&self, row: usize) -> &str {
+        self.cells.get(row).map_or("", |cell| cell)
+    }
+
+    /// Returns the number in a kept row, or the seconds of its time.
+    pub fn read_number(&self, row: usize) -> Option<f64> {
+        self.list_numbers().get(row).copied().flatten()
+    }
+
+    /// Returns the numbers of the kept rows up to its last value.
+    pub fn list_numbers(&self) -> &[Option<f64>] {
+        let parse = |cell: &str| {
+            if cell.contains(':') {
+                let units = duration::parse(cell, MAX_DECIMALS)?;
+                return Some(units as f64 / decimal::scale(MAX_DECIMALS) as f64);
+            }
+            decimal::to_float(&decimal::remove_unit(cell, self.find_unit()))
+                .filter(|number| number.is_finite())
+        };
+        self.parsed
+            .get_or_init(|| self.cells.iter().map(|cell| parse(cell)).collect())
+    }
+
+    /// Returns the different values, up to a limit.
+    pub fn list_different(&self) -> &BTreeSet<String> {
+        &self.different
     }
 
     /// Returns true if the column seems to hold e-mail addresses or telephone numbers.
@@ -294,22 +309,10 @@ impl ColumnSurvey {
         let is_phone =
             |text: &String| text.chars().filter(char::is_ascii_digit).count() >= MIN_PHONE_DIGITS;
         let has_word = self
-            .list_words()
+            .words
             .iter()
             .any(|word| PHONE_WORDS.contains(&word.as_str()));
         self.different.iter().any(is_address) || (has_word && self.different.iter().any(is_phone))
-    }
-
-    /// Describes the values in the file.
-    pub fn describe_values(&self, field_type: &FittingType) -> String {
-        match field_type {
-            FittingType::Number(_) => self.numbers.format_range(decimal::format),
-            FittingType::Duration { .. } => self.times.format_range(duration::format),
-            FittingType::Choices(values) => format_count(values.len(), "value"),
-            FittingType::Text { .. } | FittingType::Flag => {
-                format_count(self.different.len(), "value")
-            }
-        }
     }
 
     /// Returns the number of different values, up to a limit.
@@ -328,12 +331,21 @@ impl ColumnSurvey {
     pub fn numbers_rows(&self) -> bool {
         !self.is_unordered && self.filled >= MIN_NUMBERED_ROWS
     }
+}
 
-    /// Returns true if all values look like years, whose average interests nobody.
-    pub fn has_years(&self) -> bool {
-        self.different.iter().all(|text| {
-            text.parse()
-                .is_ok_and(|year: u32| (1_000..=2_200).contains(&year))
-        })
+fn split_words(heading: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    for character in heading.chars() {
+        if character.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+            spaced.push(' ');
+        }
+        spaced.push(character);
     }
+
+    let letters: String = fold_accents(&spaced).collect();
+    letters
+        .split(|c: char| !c.is_alphabetic())
+        .filter(|word| !word.is_empty())
+        .map(str::to_owned)
+        .collect()
 }

@@ -4,18 +4,18 @@ use std::{fmt::Write as _, path::Path};
 
 use cli_base::ui::{escape_controls, format_count};
 use contests::{
-    definition::{DEFAULT_TALLY_KEYS, MAX_TALLY_KEYS, MAX_TITLE_LENGTH, Measure},
+    definition::{DEFAULT_TALLY_KEYS, MAX_TALLY_KEYS, Measure, Order, shorten_title},
     duration,
     spelling::join_lines,
 };
 use serde_json::json;
 
 use super::{
-    FileSurvey,
     choices::count_fitting_choices,
     column::FittingType,
     numbers::NumberType,
     plan::{ContestPlan, FittedField, FittedTally},
+    survey::FileSurvey,
 };
 use crate::options::{InitOptions, KindName};
 
@@ -98,7 +98,7 @@ fn write_field(
         name,
         field_type,
         column,
-        ..
+        is_personal,
     }: &FittedField<'_>,
     ballots: u64,
 ) -> String {
@@ -137,15 +137,17 @@ fn write_field(
         FittingType::Duration { decimals } => format!("type: duration, decimals: {decimals}"),
     };
 
+    if let (FittingType::Number(_), Some(unit)) = (field_type, column.find_unit()) {
+        _ = write!(keys, ", unit: {}", json!(unit));
+    }
+
     // The title lets ballots keep the name that the file has.
     if column.heading != *name {
-        let title: String = join_lines(column.heading.trim().into())
-            .chars()
-            .take(MAX_TITLE_LENGTH)
-            .collect();
-        _ = write!(keys, ", title: {}", json!(title));
+        _ = write!(keys, ", title: {}", json!(shorten_title(&column.heading)));
     }
-    if column.has_gaps(field_type, ballots) {
+
+    // An export lacks hidden fields.
+    if *is_personal || column.has_gaps(field_type, ballots) {
         keys += ", optional: true";
     }
     format!(
@@ -156,31 +158,38 @@ fn write_field(
 }
 
 fn write_tally(tally: &FittedTally, fields: &[FittedField<'_>]) -> String {
+    let ranking = &tally.ranking;
     let name = |field: usize| quote_word(&fields[field].name);
     let mut keys = format!(
         "by: [{}]",
-        tally
+        ranking
             .by
             .iter()
             .map(|field| name(*field))
             .collect::<Vec<_>>()
             .join(", ")
     );
-    keys += &match tally.measure {
+    keys += &match ranking.measure {
         Measure::Count => String::new(),
         Measure::Sum(field) => format!(", sum: {}", name(field)),
         Measure::Average(field) => format!(", average: {}", name(field)),
         Measure::Best(field) => format!(", best: {}", name(field)),
     };
 
-    if tally.is_ascending {
-        keys += ", order: ascending";
-    } else if tally
+    let measured = ranking
         .measure
         .field()
-        .is_some_and(|field| fields[field].is_time())
-    {
+        .map(|field| &fields[field].field_type);
+    if ranking.order == Order::Ascending {
+        keys += ", order: ascending";
+    } else if matches!(measured, Some(FittingType::Duration { .. })) {
         keys += ", order: descending";
+    }
+    if let Some(count) = ranking.min_ballots {
+        _ = write!(keys, ", min_ballots: {count}");
+    }
+    if let Some(other) = &tally.then {
+        _ = write!(keys, ", then: [{other}]");
     }
 
     let max_keys = (KEY_ROOM * tally.keys)

@@ -6,10 +6,16 @@ use contests::{
     duration,
 };
 
+use super::column::ColumnUse;
+
 /// Fewest decimals of a decimal field. Their number cannot change after the first ballot.
 const MIN_DECIMALS: u8 = 2;
 /// Factor by which the limits of a number exceed the values in the file, if the type allows.
 const ROOM: i64 = 100;
+/// Least such factor for which decimals are given up, if the values must be rounded anyway.
+const MIN_ROUNDED_ROOM: i64 = 10;
+/// Least such factor for which decimals of exact values are given up.
+const MIN_EXACT_ROOM: i64 = 2;
 /// Length of three groups of three digits.
 const CODE_LENGTH: usize = 11;
 /// Marks before decimals, or between thousands.
@@ -42,6 +48,8 @@ pub struct NumberSurvey {
     /// Most decimals that a value needs, up to [`MAX_DECIMALS`].
     decimals: u8,
     has_long_fraction: bool,
+    /// True if a value would lose a leading zero or plus sign.
+    has_prefix: bool,
     /// Number of values that look like a telephone number, such as `612 345 678`.
     grouped_codes: u64,
     /// For each of [`MARKS`]: true if it may separate thousands in some value.
@@ -51,12 +59,12 @@ pub struct NumberSurvey {
 }
 
 impl NumberSurvey {
-    /// Returns false if the text is no number. `007` and `+502…` are none, because they would lose characters.
+    /// Returns false if the text is no number. `007` and `+502…` count, but they are codes unless they are ranked.
     pub fn add_number(&mut self, text: &str, is_json_number: bool) -> bool {
-        let has_prefix = matches!(text.as_bytes(), [b'0', b'0'..=b'9', ..] | [b'+', ..]);
-        let Some(rounded) = decimal::round(text, MAX_DECIMALS).filter(|_| !has_prefix) else {
+        let Some(rounded) = decimal::round(text, MAX_DECIMALS) else {
             return false;
         };
+        self.has_prefix |= matches!(text.as_bytes(), [b'0', b'0'..=b'9', ..] | [b'+', ..]);
         self.add_units(rounded.units);
         self.has_long_fraction |= !rounded.is_exact;
 
@@ -113,34 +121,52 @@ impl NumberSurvey {
         i64::try_from(units.div_ceil(decimal::scale(MAX_DECIMALS).unsigned_abs())).ok()
     }
 
-    /// Returns the type for numbers. Gives up decimals that no field can hold, or that would not fit into the sum of a
-    /// column that `is_summed`.
-    pub fn fit_number(&self, is_summed: bool) -> Option<NumberType> {
-        let is_ambiguous = self
-            .may_group
+    /// Returns true if a value such as `1,200` may have thousands or decimals.
+    pub fn is_ambiguous(&self) -> bool {
+        self.may_group
             .iter()
             .zip(self.marks_decimals)
-            .any(|(groups, marks)| *groups && !marks);
-        if is_ambiguous || (self.grouped_codes == self.count && !is_summed) {
+            .any(|(groups, marks)| *groups && !marks)
+    }
+
+    /// Returns true if the values are codes such as `007` or `612 345 678`, which must keep their characters.
+    pub fn has_codes(&self) -> bool {
+        self.has_prefix || self.grouped_codes == self.count
+    }
+
+    /// Returns the type for numbers. Gives up decimals that no field can hold, or that would leave no room for higher
+    /// values.
+    pub fn fit_number(&self, usage: ColumnUse) -> Option<NumberType> {
+        if self.is_ambiguous() || (self.has_codes() && usage == ColumnUse::Other) {
             return None;
         }
 
         let largest = self.find_largest()?;
-        let fits_sum = |decimals: &u8| largest <= MAX_SUMMED / decimal::scale(*decimals);
-        let wanted = if self.decimals == 0 && !self.has_long_fraction {
-            0
+        let (wanted, room) = match self.decimals {
+            _ if self.has_long_fraction => (MAX_DECIMALS, MIN_ROUNDED_ROOM),
+            0 => (0, MIN_EXACT_ROOM),
+            decimals => (decimals.max(MIN_DECIMALS), MIN_EXACT_ROOM),
+        };
+        let needed = largest.saturating_mul(room);
+        let most_units = if usage == ColumnUse::Summed {
+            MAX_SUMMED
         } else {
-            self.decimals.max(MIN_DECIMALS)
+            MAX_INTEGER
         };
-        let fewest = match (is_summed, self.has_long_fraction) {
-            (true, _) => 1,
-            (false, true) => MIN_DECIMALS,
-            (false, false) => wanted,
-        };
-        let decimals = (fewest..=wanted).rev().find(fits_sum).unwrap_or(wanted);
+        let has_room = |decimals: &u8| needed <= most_units / decimal::scale(*decimals);
+        let decimals = (1..=wanted).rev().find(has_room).unwrap_or(wanted.min(1));
 
-        let limits = [MAX_SUMMED, MAX_INTEGER].map(|units| units / decimal::scale(decimals));
-        let limit = limits.into_iter().find(|limit| largest <= *limit)?;
+        // The lower limit lets a later tally add up the values.
+        let [low, high] = [MAX_SUMMED, MAX_INTEGER].map(|units| units / decimal::scale(decimals));
+        let limit = if needed <= low || (usage == ColumnUse::Summed && largest <= low) {
+            low
+        } else {
+            high
+        };
+        if largest > limit {
+            return None;
+        }
+
         let max = (10_i64.pow(largest.max(1).ilog10() + 1) * ROOM).min(limit);
         let min = if self.range?.0 < 0 { -max } else { 0 };
         Some(NumberType {

@@ -1,54 +1,63 @@
 use std::fs;
 
-use contests::definition::FieldType;
+use cli_base::options::{ColorWhen, OutputFormat};
+use contests::{Definition, definition::FieldType};
 
 use super::*;
-use crate::options::{KindName, ReadingOptions};
 
-fn fit_with(
-    name: &str,
-    ballots: &str,
-    kind: KindName,
-    ranking: RankingOptions,
-) -> Result<FittedContest, String> {
-    let dir = tempfile::tempdir().expect("a folder");
-    let path = dir.path().join(name);
-    fs::write(&path, ballots).expect("written");
-    let reading = ReadingOptions::default();
-    let options = InitOptions {
-        name: "2026".to_owned(),
-        kind,
-        print: true,
-        from: None,
-        reading,
-        ranking,
-    };
-    fit_contest(&path, &options).map_err(|failure| format!("{failure:?}"))
-}
+mod rankings;
 
-fn fit(name: &str, ballots: &str) -> Result<Definition, String> {
-    let fitted = fit_with(name, ballots, KindName::Votes, RankingOptions::default())?;
-    Ok(Definition::parse(&fitted.text).expect("a contest"))
-}
-
-/// Returns the first rows of the ranking that `contest init` gives a table with these options.
-fn rank(table: &str, options: &str) -> Result<String, String> {
+/// Runs `contest init` for a file with this name and text.
+fn fit_with(name: &str, ballots: &str, options: &str) -> Result<FittedContest, String> {
     #[derive(clap::Parser)]
     struct Command {
         #[command(flatten)]
         options: InitOptions,
     }
 
-    let words = ["init", "name", "--from", "file"]
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = dir.path().join(name);
+    fs::write(&path, ballots).expect("written");
+
+    let words = ["init", "2026", "--from", "file"]
         .into_iter()
         .chain(options.split_whitespace());
-    let InitOptions { kind, ranking, .. } = <Command as clap::Parser>::parse_from(words).options;
-    let rows = fit_with("results.csv", table, kind, ranking)?.ranking.rows;
-    let rows: Vec<String> = rows
-        .iter()
-        .map(|row| format!("{} {}", row.key.join("/"), row.format_value()))
-        .collect();
-    Ok(rows.join(", "))
+    let options = <Command as clap::Parser>::parse_from(words).options;
+    let ui = Ui::new("marea".to_owned(), OutputFormat::Table, ColorWhen::Never);
+    fit_contest(&path, &options, false, &ui).map_err(|failure| format!("{failure:?}"))
+}
+
+fn fit(name: &str, ballots: &str) -> Result<Definition, String> {
+    Ok(Definition::parse(&fit_with(name, ballots, "")?.text).expect("a contest"))
+}
+
+/// Returns the first rows of the ranking that a table gets with these options. Rows without a place are in brackets.
+fn rank(table: &str, options: &str) -> Result<String, String> {
+    let mut shown = Vec::new();
+    for row in fit_with("results.csv", table, options)?.ranking.rows {
+        let text = format!("{} {}", row.key.join("/"), row.format_value());
+        shown.push(if row.place.is_some() {
+            text
+        } else {
+            format!("({})", text.trim())
+        });
+    }
+    Ok(shown.join(", "))
+}
+
+#[track_caller]
+fn assert_ranks(table: &str, options: &str, rows: &str) {
+    assert_eq!(
+        rank(table, options).as_deref(),
+        Ok(rows),
+        "{options}\n{table}"
+    );
+}
+
+#[track_caller]
+fn assert_stops(table: &str, options: &str, cause: &str) {
+    let said = rank(table, options).expect_err(table);
+    assert!(said.contains(cause), "{said}");
 }
 
 /// Returns each field as `name type`, with `?` if it is optional.
@@ -98,7 +107,8 @@ fn a_contest_takes_the_ballots_of_a_json_file_and_later_ones() {
 fn the_export_of_a_form_keeps_its_headings_as_titles() {
     let table = "Encuesta 2026;;;;\n# by: Ana\nHora;¿Canción, o álbum?;no;名前;Precio\n\
                  9:01;Luna;7,5;甲;1.500\n9:02;Luna;8;乙;2.000\n9:03;Luna;;丙;3.000\n9:04;\"a: {b} #c\";-1;丁;4.000\n";
-    let contest = fit("form.csv", table).expect("a contest");
+    let fitted = fit_with("form.csv", table, "--count").expect("a contest");
+    let contest = Definition::parse(&fitted.text).expect("a contest");
     let fields = [
         "hora number3",
         "cancion_o_album text0",
@@ -117,7 +127,8 @@ fn the_export_of_a_form_keeps_its_headings_as_titles() {
 
 #[test]
 fn addresses_and_telephone_numbers_are_hidden_and_not_ranked() {
-    let table = "Correo,Teléfono,Best phone,Nota\na@b.gt,55512347,Luna,4\na@b.gt,55512347,Luna,5\n";
+    let table =
+        "Correo,Teléfono,Best phone,Stars\na@b.gt,55512347,Luna,4\na@b.gt,55512347,Luna,5\n";
     let contest = fit("form.csv", table).expect("a contest");
     assert_eq!(
         ["correo", "telefono", "best_phone"].map(|name| contest.is_hidden(name)),
@@ -128,27 +139,147 @@ fn addresses_and_telephone_numbers_are_hidden_and_not_ranked() {
         .iter()
         .map(|tally| tally.name.as_str())
         .collect();
-    assert_eq!(tallies, ["best_phone", "average_nota"]);
+    assert_eq!(tallies, ["best_phone", "average_stars"]);
+    assert!(contest.fields[0].optional, "an export lacks it");
+
+    let quiz = "Mail,Points\na@b.gt,4\nc@d.gt,5\n";
+    for options in ["", "--kind scores", "--sum Points", "--by Mail --count"] {
+        assert_stops(quiz, options, "`Mail` is personal");
+    }
+    assert_stops("Mail\na@b.gt\na@b.gt\n", "", "a ranking is public");
 }
 
 #[test]
 fn the_cell_that_turns_numbers_into_texts_is_named() {
-    let explain = |cells: [&str; 3]| {
-        let mut column = ColumnSurvey::new("Nota");
-        cells
-            .into_iter()
-            .for_each(|cell| column.add_value(&cell.into()));
-        column.explain_text()
+    for ([one, two, three], cause) in [
+        (["4", "five", "5"], "`five` is no number"),
+        (["4:10", "4:61", "5:00"], "`4:61` is no time"),
+        (["12.000", "1.500", "950"], "--decimal-mark"),
+        (["6 m", "512 cm", "4 m"], "the units `m` and `cm`"),
+        (
+            ["12k", "950", "3k"],
+            "only some of its numbers have the unit `k`",
+        ),
+    ] {
+        let table = format!("Name,Score\nAna,{one}\nBo,{two}\nCy,{three}\n");
+        assert_stops(&table, "--kind scores", cause);
+    }
+}
+
+#[test]
+fn every_heading_finds_its_own_field() {
+    let question = "How did you like the evening, ".repeat(200);
+    let table = format!(
+        "Band,Cost $,Cost,\"{question}- Food\",\"{question}- Music\"\nSol,a,b,c,d\nSol,a,b,c,d\n"
+    );
+    let contest = fit("form.csv", &table).expect("a contest");
+    assert_eq!(contest.guess_position("Cost"), Some(2));
+    assert_eq!(
+        contest.guess_position(&format!("{question}- Music")),
+        Some(4)
+    );
+}
+
+#[test]
+fn rows_that_are_no_ballots_get_no_place() {
+    assert_ranks(
+        "Who,Pie\n,Response\n7,Plum\n8,Plum\n9,Fig\n",
+        "--by Pie --count",
+        "Plum 2, Fig 1",
+    );
+    assert_stops(
+        "Pie,Q2\nWhich pie?,How many?\nPlum,1\nPlum,2\nFig,2\n",
+        "",
+        "a second header row",
+    );
+    assert_stops(
+        "Name,Points\nAna,4\nBo,5\nTotal,9\n",
+        "",
+        "results.csv:4: this row looks like a total",
+    );
+    assert_ranks("Station\nShell\nShell\nTotal\n", "", "Shell 2, Total 1");
+    assert_stops("id,Pie\n1,Plum\n1,Fig\n2,Plum\n", "", "--ignore-column id");
+    assert_ranks("id,Pie\n1,Plum\n1,Plum\n2,Plum\n", "", "Plum 2");
+}
+
+#[test]
+fn numbers_may_have_a_unit_or_a_half() {
+    for ([one, two], rows) in [
+        (["4½", "4"], "Ana 4.50, Bo 4.00"),
+        (["100%", "9 %"], "Ana 100, Bo 9"),
+        (["6.01 m", "4.9m"], "Ana 6.01, Bo 4.90"),
+        (["\"$1,200.50\"", "\"$1,100\""], "Ana 1200.50, Bo 1100.00"),
+        (["2 pts", "1 pt"], "Ana 2, Bo 1"),
+        (["+12", "09"], "Ana 12, Bo 9"),
+    ] {
+        assert_ranks(&format!("Name,Score\nBo,{two}\nAna,{one}\n"), "", rows);
+    }
+    assert_ranks("Route\n5 km\n10 km\n5 km\n", "", "5 km 2, 10 km 1");
+
+    let text = fit_with(
+        "jump.json",
+        r#"[{"name": "Ana", "jump": "6.01 m"}]"#,
+        "--best jump",
+    )
+    .expect("a contest")
+    .text;
+    let contest = Definition::parse(&text).expect("a contest");
+    let accepts = |jump| {
+        contest
+            .parse_ballot(
+                format!(r#"{{"name": "Bo", "jump": "{jump}"}}"#).as_bytes(),
+                None,
+            )
+            .is_ok()
     };
-    assert!(
-        explain(["4", "five", "5"]).is_some_and(|reason| reason.starts_with("`five` is no number"))
+    assert_eq!(["5 m", "5", "5 ft"].map(accepts), [true, true, false]);
+}
+
+#[test]
+fn the_decimal_mark_settles_three_digits() {
+    let table = "Name\tScore\nAna\t14.566\nBo\t15\n";
+    assert_ranks(table, "--decimal-mark point", "Bo 15.000, Ana 14.566");
+    assert_ranks(table, "--decimal-mark ,", "Ana 14566, Bo 15");
+
+    let table = "Name\tScore\nAna\t1,015\nBo\t2\n";
+    assert_ranks(table, "--decimal-mark .", "Ana 1015, Bo 2");
+    assert_ranks(table, "--decimal-mark comma", "Bo 2.000, Ana 1.015");
+    assert_ranks(
+        "Name\tScore\nAna\t1,015\nBo\t2,5\n",
+        "",
+        "Bo 2.500, Ana 1.015",
     );
-    assert!(
-        explain(["4:10", "4:61", "5:00"])
-            .is_some_and(|reason| reason.starts_with("`4:61` is no time"))
+
+    let fitted = fit_with(
+        "a.json",
+        r#"[{"name": "Ana", "score": "1,015"}]"#,
+        "--decimal-mark point",
     );
-    assert!(explain(["12.000", "1.500", "950"]).is_some_and(|reason| reason.contains("thousands")));
-    assert_eq!(explain(["Sol", "311", "Mar"]), None);
+    assert_eq!(
+        fitted.expect("a contest").ranking.rows[0].format_value(),
+        "1015"
+    );
+}
+
+#[test]
+fn rounding_makes_no_tie_and_leaves_room() {
+    for measure in ["--best", "--sum", "--average"] {
+        let table = "Team,Value\nAna,0.5000004\nBo,0.5000001\n";
+        assert_stops(table, &format!("{measure} Value"), "would tie");
+    }
+    assert_ranks(
+        "Team,Value\nAna,0.30000000000000004\nBo,0.3\n",
+        "--best Value",
+        "Ana 0.300000, Bo 0.300000",
+    );
+
+    let text = fit_with("a.csv", "item,price\nLamp,987.12345678\n", "--sum price")
+        .expect("a contest")
+        .text;
+    let contest = Definition::parse(&text).expect("a contest");
+    contest
+        .parse_ballot(br#"{"item": "Sofa", "price": 9000.5}"#, None)
+        .expect("room for it");
 }
 
 #[test]
@@ -175,73 +306,11 @@ fn a_file_that_no_contest_fits_is_refused_with_the_cause() {
         (
             "a.json",
             r#"[{"band": {"name": "Sol"}}]"#,
-            "no contest can accept any ballot",
+            "no contest can accept 1 of the 1 ballot",
         ),
     ] {
         let said = fit(name, ballots).expect_err(ballots);
         assert!(said.contains(cause), "{said}");
-    }
-}
-
-const SEASON: &str = ",Track,Position,No,Driver,Team,Lap,Points\n0,Sand,1,7,Ana,Red,1:23.456,25\n1,Sand,2,4,Bo,Blue,1:22.9,18\n\
-                      2,Sand,3,9,Cy,Red,DNF,15\n3,Lake,1,4,Bo,Blue,58.31,25\n4,Lake,2,7,Ana,Red,59.02,12\n";
-
-#[test]
-fn options_choose_the_ranking() {
-    for (options, rows) in [
-        ("--by driver --sum points", "Bo 43, Ana 37, Cy 15"),
-        ("--by Team --average Points", "Blue 21.50, Red 17.33"),
-        ("--by Driver --best Lap", "Bo 58.31, Ana 59.02, Cy "),
-        (
-            "--by Driver --sum Lap --lowest",
-            "Bo 2:21.21, Ana 2:22.476, Cy ",
-        ),
-        (
-            "--by team,track",
-            "Red/Sand 2, Blue/Lake 1, Blue/Sand 1, Red/Lake 1",
-        ),
-        ("--by No --best Position --lowest", "4 1, 7 1, 9 3"),
-        ("--by No --best Position", "4 1, 7 1, 9 3"),
-        ("--sum Points", "Bo 43, Ana 37, Cy 15"),
-        ("--kind scores --by Team", "Red 52, Blue 43"),
-    ] {
-        assert_eq!(rank(SEASON, options).as_deref(), Ok(rows), "{options}");
-    }
-
-    for (options, cause) in [
-        ("--by drivr", "did you mean `Driver`"),
-        ("--sum Team", "it has texts"),
-    ] {
-        let said = rank(SEASON, options).expect_err(options);
-        assert!(said.contains(cause), "{said}");
-    }
-}
-
-#[test]
-fn a_file_of_scores_is_ranked_by_what_looks_like_its_score() {
-    for (table, rows) in [
-        (SEASON, "Bo 43, Ana 37, Cy 15"),
-        ("player,score\nAna,120\nBo,300\n", "Bo 300, Ana 120"),
-        (
-            "Bib,Club,Runner,Time,Age\n5,N,Ana,57:03,30\n9,S,Bo,1:07:45,41\n2,S,Cy,24:43,19\n",
-            "Cy 24:43, Ana 57:03, Bo 1:07:45",
-        ),
-        (
-            "userId,movieId,rating,timestamp\n1,7,4.0,964982703\n2,7,3.0,964981247\n2,9,5.0,964982224\n",
-            "9 5.00, 7 3.50",
-        ),
-        (
-            "Year,From country,To country,Points\n2016,A,B,12\n2016,C,B,8\n2016,B,A,10\n",
-            "B 20, A 10",
-        ),
-        ("Name;Punkte\nAna;1.200\nBo;12,5\n", "Ana 1200.00, Bo 12.50"),
-        (
-            "Rank,NOC,Total\n1,USA,126\n=2,Italy,45\n=2,Japan,45\n",
-            "USA 126, Italy 45, Japan 45",
-        ),
-        ("Place,Name\n2,Ana\n1,Bo\n", "Bo 1, Ana 2"),
-    ] {
-        assert_eq!(rank(table, "--kind scores").as_deref(), Ok(rows), "{table}");
     }
 }
 
@@ -254,10 +323,10 @@ fn a_column_of_numbers_stays_one_in_any_notation() {
         ),
         (
             ["12345.678901234", "2.5", "1.25"],
-            "a 12345.6789, b 2.5000, c 1.2500",
+            "a 12345.679, b 2.500, c 1.250",
         ),
         (["1.5e-3", "1e+02", "2"], "b 100.0000, c 2.0000, a 0.0015"),
-        (["7", "NA", "#N/A"], "a 7, b , c "),
+        (["7", "NA", "#N/A"], "a 7, (b), (c)"),
         (
             ["\"1,200.5\"", "\"1,300\"", "950"],
             "b 1300.00, a 1200.50, c 950.00",
@@ -309,6 +378,6 @@ fn every_key_of_the_file_gets_a_row() {
             .iter()
             .map(|tally| tally.max_keys)
             .collect::<Vec<_>>(),
-        [30_000, 30_000]
+        [30_000]
     );
 }

@@ -14,8 +14,10 @@ use super::{
 };
 use crate::{decimal, duration, spelling::is_same_text};
 
+mod unit;
+
 /// Keys of a field.
-const KEYS: [&str; 14] = [
+const KEYS: [&str; 15] = [
     "type",
     "title",
     "max_length",
@@ -30,6 +32,7 @@ const KEYS: [&str; 14] = [
     "removed",
     "ignore_case",
     "round",
+    "unit",
 ];
 /// Default `decimals` of a decimal field.
 const DEFAULT_DECIMALS: u8 = 2;
@@ -129,6 +132,7 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
         .map(|at| read_removed(reader, at, field_type.values()))
         .unwrap_or_default();
     let mut field = BallotField {
+        unit: unit::read_unit(reader, &map, &field_type, is_duration),
         name: name.to_owned(),
         title,
         field_type,

@@ -18,6 +18,8 @@ use super::{ConnectError, DUPLICATE_KEY, Store};
 
 /// Error code for a collection that does not exist.
 const NAMESPACE_NOT_FOUND: i32 = 26;
+/// Error code for an index that does not exist.
+const INDEX_NOT_FOUND: i32 = 27;
 
 fn plain_index(keys: Document) -> IndexModel {
     IndexModel::builder().keys(keys).build()
@@ -48,11 +50,9 @@ pub(super) async fn create_indexes(store: &Store) -> Result<()> {
     store
         .collections()
         .ballots
-        .create_indexes([
-            plain_index(doc! { "contest": 1, "time": -1, "_id": -1 }),
-            ends.clone(),
-        ])
+        .create_index(plain_index(doc! { "contest": 1, "time": -1, "_id": -1 }))
         .await?;
+    drop_ballot_expiry(store).await?;
     store
         .collections()
         .claims
@@ -69,6 +69,15 @@ pub(super) async fn create_indexes(store: &Store) -> Result<()> {
         .create_indexes(list_ledger_indexes())
         .await
         .map(drop)
+}
+
+/// Drops the index by which MongoDB deletes the ballots of older formats. Their `ends` follows the `retention` under
+/// which they were cast, and not the current one.
+async fn drop_ballot_expiry(store: &Store) -> Result<()> {
+    match store.collections().ballots.drop_index("ends_1").await {
+        Err(error) if ConnectError::server_code(&error) == Some(INDEX_NOT_FOUND) => Ok(()),
+        dropped => dropped,
+    }
 }
 
 /// Returns true if the ledger has at least as many indexes as it needs, besides that of `_id`.

@@ -115,13 +115,6 @@ fn ballot_document(
     if let Some(voter) = ballot.voter {
         row.append(cstr!("voter"), voter);
     }
-    if let Some(ends) = incoming
-        .definition
-        .retention
-        .and_then(|kept| header.time.checked_add(kept).ok())
-    {
-        row.append(cstr!("ends"), to_date(ends));
-    }
     row
 }
 

@@ -13,10 +13,6 @@ use super::{
 };
 use crate::{BallotCounts, Error, LogPage, LogQuery, LoggedBallot};
 
-/// Time that the server has to delete expired ballots through its index on `ends`, in milliseconds. It usually takes a
-/// minute.
-const SERVER_DELETION_MS: i64 = 3_600 * 1_000;
-
 /// Maximum number of rows that one page reads, if the server cannot apply all filters.
 const MAX_SCANNED_ROWS: usize = 20_000;
 /// Number of rows per response of the server: the largest page, and one more.
@@ -335,13 +331,13 @@ pub(super) async fn count_ballots(store: &Store, contest: &str) -> Result<Ballot
     })
 }
 
-/// Deletes ballots that the server does not delete on its own: those cast before the contest got its retention.
+/// Deletes the next ballots from before a time. No index of the server does this, because `retention` can change.
 pub(super) async fn delete_expired(
     store: &Store,
     contest: &str,
     before: Timestamp,
 ) -> Result<u64, Error> {
-    let before = DateTime::from_millis(before.as_millisecond().saturating_sub(SERVER_DELETION_MS));
+    let before = to_date(before);
     let expired = doc! { "contest": contest, "time": { "$lt": before } };
     let limit = i64::try_from(MAX_COMMAND_DOCUMENTS).unwrap_or(i64::MAX);
     let mut rows = store

@@ -6,7 +6,10 @@ use ballots::{BallotLog, embedded::EmbeddedBallots, mongo::MongoBallots};
 use contests::BallotVerdict::{Counted, Duplicate, OverLimit};
 use embedded::Database;
 use jiff::Timestamp;
-use mongodb::{Client, bson::doc};
+use mongodb::{
+    Client,
+    bson::{DateTime, Document, doc},
+};
 use testkit::{Mongo, until};
 use uuid::Uuid;
 
@@ -15,7 +18,7 @@ use crate::batches::{TestBatch, contest, insert};
 const LONG: Duration = Duration::from_secs(60);
 const DAY_MS: i64 = 86_400_000;
 
-/// Contract of every store. The ballots are older than the contest's retention, so no server deletes them on its own.
+/// Contract of every store.
 pub async fn ids_of_expired_ballots_can_be_used_again(log: Arc<dyn BallotLog>) {
     let contest = contest("");
     let (old, new) = (
@@ -178,39 +181,64 @@ async fn expired_batches_with_only_duplicates_are_deleted() {
 /// Uses a server of its own, because the test lets it delete expired rows, and other tests rely on such rows.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
-async fn the_server_deletes_expired_ballots_and_places() {
+async fn the_server_deletes_expired_places_but_only_the_current_retention_deletes_ballots() {
     let Some(server) = Mongo::start().await else {
         return;
     };
     let url = server.url("expired");
-    let log = MongoBallots::connect(&url)
-        .await
-        .expect("the server answers");
-    let kept = TestBatch::new(&contest(""))
-        .ballot("b", "x", None)
-        .built_at(1_000);
-    let expired = TestBatch::new(&contest("retention: 1d\n"))
-        .ballot("a", "x", None)
-        .built_at(1_000);
-    assert_eq!(
-        insert(&log, &[&kept, &expired]).await,
-        [[Counted], [Counted]]
-    );
     let raw = Client::with_uri_str(&url)
         .await
         .expect("the server answers");
-    let often = doc! { "setParameter": 1, "ttlMonitorEnabled": true, "ttlMonitorSleepSecs": 1 };
-    raw.database("admin")
-        .run_command(often)
-        .await
-        .expect("an answer");
-    let only_one_is_left = async || match log.count_ballots("c").await {
-        Ok(rows) if rows.counted == 1 => Ok(()),
-        other => Err(format!("{other:?}")),
+    let set_deletion = async |is_enabled: bool| {
+        let command =
+            doc! { "setParameter": 1, "ttlMonitorEnabled": is_enabled, "ttlMonitorSleepSecs": 1 };
+        raw.database("admin")
+            .run_command(command)
+            .await
+            .expect("an answer");
     };
-    until("the ballot is deleted", LONG, only_one_is_left)
+
+    // An older format has an index that deletes each ballot at the end of its first retention.
+    set_deletion(false).await;
+    let database = raw.database("expired");
+    let index =
+        doc! { "key": { "ends": 1 }, "name": "ends_1", "expireAfterSeconds": 0, "sparse": true };
+    database
+        .run_command(doc! { "createIndexes": "ballots", "indexes": [index] })
         .await
-        .expect("the ballot is deleted");
-    assert_eq!(kept.insert(&log).await, [Counted]);
+        .expect("an index");
+    let long_ago = DateTime::from_millis(1_000);
+    database
+        .collection("ballots")
+        .insert_one(doc! { "_id": "old//a", "contest": "old", "time": long_ago, "ends": long_ago })
+        .await
+        .expect("a ballot");
+
+    let log = MongoBallots::connect(&url)
+        .await
+        .expect("the server answers");
+    let recent = TestBatch::new(&contest("retention: 1s\n"))
+        .ballot("a", "x", None)
+        .built_at(Timestamp::now().as_millisecond() - 5_000);
+    assert_eq!(insert(&log, &[&recent]).await, [[Counted]]);
+    set_deletion(true).await;
     places_are_deleted_a_month_after_their_period(&log).await;
+
+    let ballots = database.collection::<Document>("ballots");
+    let both = doc! { "_id": { "$in": ["old//a", "c//a"] } };
+    let count_both = async || {
+        ballots
+            .count_documents(both.clone())
+            .await
+            .expect("a count")
+    };
+    assert_eq!(count_both().await, 2);
+
+    let before = Timestamp::now() - Duration::from_secs(1);
+    for contest in ["old", "c"] {
+        log.delete_expired(contest, before)
+            .await
+            .expect("an answer");
+    }
+    assert_eq!(count_both().await, 0);
 }

@@ -9,6 +9,7 @@ mod accepted_counts;
 mod beats;
 mod contest;
 mod folder;
+mod full_rounds;
 mod gates;
 mod organized;
 mod outage_log;
@@ -247,14 +248,15 @@ impl ActiveContests {
             .expect("the sender is a field of self");
     }
 
-    /// Refreshes contests and gates, sends beats and stores counts until `shutdown`.
+    /// Refreshes contests and gates, sends beats, and stores and reads counts until `shutdown`.
     pub async fn follow_changes(&self, shutdown: &CancellationToken) {
         tokio::join!(
             self.refresh_regularly(shutdown),
             self.follow_gates(shutdown),
             self.report_stale_gates_regularly(shutdown),
             self.beat_regularly(shutdown),
-            shutdown.run_until_cancelled(self.store_counts_regularly())
+            shutdown.run_until_cancelled(self.store_counts_regularly()),
+            shutdown.run_until_cancelled(self.read_counts_regularly())
         );
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bootstrap::{Caller, HttpError, http::single_header};
 use contests::{
     Ballot, BallotFault, BallotId, ContestKind, api::CONTEST_CLOSED, gate::ContestState,
+    ledger::MAX_VERSIONS,
 };
 use http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use task_model::{Problem, access::Scope};
@@ -114,6 +115,9 @@ impl Ingest {
             // This process was probably paused, and may not know yet that the contest was closed.
             ContestState::Open if self.0.contests.are_gate_reads_overdue() => {
                 Err(Refusal::NotAccepted)
+            }
+            ContestState::Open if contest.is_round_full() => {
+                Err(full_round(name, MAX_VERSIONS, "ballots").into())
             }
             ContestState::Open => Ok(contest),
             ContestState::Upcoming => {
@@ -237,6 +241,15 @@ fn foreign_contest(name: &str) -> HttpError {
         "foreign-contest",
         format!("the contest `{name}` does not belong to your tenant"),
     )
+}
+
+/// Returns the error for a round that has reached a limit.
+pub(crate) fn full_round(name: &str, limit: usize, entries: &str) -> HttpError {
+    let detail = format!(
+        "this round of `{name}` has reached its limit of {limit} {entries}; those that were accepted count, and \
+         `marea contest clear {name}` begins a new round"
+    );
+    HttpError::conflict("round-full", detail)
 }
 
 fn closed_contest(name: &str) -> HttpError {

@@ -25,11 +25,7 @@ use std::{
 };
 
 use ballots::{BallotLog, Error, KeyDigest};
-use contests::{
-    Definition, LedgerEntry,
-    ledger::{MAX_RULINGS, MAX_VERSIONS, RULINGS, VERSIONS},
-    spelling::stored_spellings,
-};
+use contests::{Definition, LedgerEntry, spelling::stored_spellings};
 use parking_lot::Mutex;
 
 /// Minimum time between two reads of the keys of a full tally.
@@ -114,9 +110,9 @@ impl KeyLimits {
         definition: &Definition,
         entry: &mut LedgerEntry,
     ) -> Result<(), Error> {
+        // `ingest` limits such a round, so that every ballot which it has accepted counts.
         if definition.voters.corrections {
-            self.limit_tally(RULINGS, Some(MAX_RULINGS), entry).await?;
-            return self.limit_tally(VERSIONS, Some(MAX_VERSIONS), entry).await;
+            return Ok(());
         }
 
         // A tally without fields has a single key, so no limit is too low for it.

@@ -49,6 +49,8 @@ pub struct ActiveContest {
     pub(crate) identity_limit: RateLimit<IpAddr>,
     /// Limit for the ballots of one device or code.
     pub(crate) voter_limit: RateLimit<String>,
+    /// Numbers of its round's batches.
+    pub(super) batch_numbers: Arc<BatchNumbers>,
     gate: ArcSwap<KnownGate>,
     /// Milliseconds since 1970, see [`ActiveContest::gate_read_at`].
     gate_read_at: AtomicI64,
@@ -136,6 +138,7 @@ impl ActiveContest {
             ballot_limit,
             identity_limit,
             voter_limit,
+            batch_numbers: batch_numbers.clone(),
             gate,
             gate_read_at,
             gate_version: Mutex::default(),

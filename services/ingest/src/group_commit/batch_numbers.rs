@@ -23,6 +23,8 @@ struct State {
     last: u64,
     /// Number of ballots in all batches.
     ballots: u64,
+    /// Number of ballots that other processes have accepted in the round, as far as this one knows.
+    ballots_elsewhere: u64,
     /// Every batch up to this number is confirmed.
     confirmed_up_to: u64,
     /// Number of ballots in the batches up to `confirmed_up_to`.
@@ -129,6 +131,22 @@ impl BatchNumbers {
         is_stored
             && state.confirmed_up_to == state.last
             && state.last_with_ballots <= state.reported
+    }
+
+    /// Returns the number of ballots in all batches of this process.
+    pub fn count_own_ballots(&self) -> u64 {
+        self.0.lock().ballots
+    }
+
+    /// Records how many ballots other processes have accepted in the round.
+    pub fn set_ballots_elsewhere(&self, ballots: u64) {
+        self.0.lock().ballots_elsewhere = ballots;
+    }
+
+    /// Returns the known number of ballots in the round, from all processes.
+    pub fn count_round_ballots(&self) -> u64 {
+        let state = self.0.lock();
+        state.ballots + state.ballots_elsewhere
     }
 
     /// Returns true if there was any batch.

@@ -65,8 +65,8 @@ enum Answers {
     /// describe the ballots before the end.
     #[response(status = 408, content_type = "application/problem+json")]
     TooSlow(#[to_schema] BallotProblem),
-    /// The contest is not open yet, or closed. For a stream, `accepted` and `ids` describe the ballots before the
-    /// close.
+    /// `contest-not-open`: the contest is not open yet, or closed. `round-full`: a round with corrections has reached
+    /// its limit of ballots. For a stream, `accepted` and `ids` describe the ballots before the end.
     #[response(status = 409, content_type = "application/problem+json")]
     NotOpen(#[to_schema] BallotProblem),
     /// The body has more than 4 MiB, or the array more than 10,000 ballots. NDJSON has no such limit, but a line of
@@ -76,7 +76,8 @@ enum Answers {
     /// The body is neither JSON nor NDJSON.
     #[response(status = 415, content_type = "application/problem+json")]
     Unsupported(#[to_schema] BallotProblem),
-    /// No ballot is valid. If some are, they count, and `rejected` lists the problems of the others.
+    /// No ballot is valid. If some are, they count, and `rejected` lists the problems of the others. A stream ends
+    /// once its refused ballots outnumber its valid ones by 10,000; `accepted` and `ids` describe the ballots before.
     #[response(status = 422, content_type = "application/problem+json")]
     NoneValid(#[to_schema] BallotProblem),
     /// No ballot was accepted, because the client's address has reached the contest's limit.

@@ -10,10 +10,11 @@ use bootstrap::{
 };
 use contests::{
     api::{CastAnswer, Ids},
+    ledger::MAX_RULINGS,
     strike::StrikeCommand,
 };
 
-use crate::{group_commit::BatchOutcome, service::Ingest};
+use crate::{admission::full_round, group_commit::BatchOutcome, service::Ingest};
 
 /// Room in a batch for a voter and a choice.
 const ENTRY_BYTES: usize = 8 << 10;
@@ -37,7 +38,7 @@ const ENTRY_BYTES: usize = 8 << 10;
         Invalid,
         Denied,
         Absent,
-        (status = 409, description = "The round is not the current one."),
+        (status = 409, description = "The round is not the current one, or has reached its limit of strikes."),
         (status = 413, description = "The body is too large."),
         (status = 415, description = "The body is not JSON."),
     ),
@@ -65,6 +66,10 @@ pub(super) async fn post_strike(
             format!("`{}`: {}", fault.field, fault.message),
         )
     })?;
+
+    if !ingest.0.contests.admit_ruling(&contest).await {
+        return Err(full_round(&name, MAX_RULINGS, "strikes and restorations"));
+    }
 
     let added = ingest
         .add_single_ballot(&contest, command.tenant(), ENTRY_BYTES, entry)

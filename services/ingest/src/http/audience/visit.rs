@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use audience::{
-    Answers, Notice, Page, Sheet, SheetKey, Texts, list_cookies, show_late_form, show_message,
-    show_state, vote_path,
+    Answers, Notice, Outcome, Page, Sheet, SheetKey, Texts, list_cookies, show_late_form,
+    show_message, show_outcome, show_state, vote_path,
 };
 use axum::{
     Extension,
@@ -84,6 +84,11 @@ impl<'a> Visit<'a> {
                     .with_status(StatusCode::CONFLICT),
                 },
             );
+        }
+
+        if sent.is_some() && contest.is_round_full() {
+            let page = show_outcome(texts, &contest.definition, state, Outcome::Full, &[]);
+            return Err(page.with_status(StatusCode::CONFLICT));
         }
 
         let cookie = list_cookies(headers, PROOF_COOKIE)

@@ -125,6 +125,8 @@ pub enum Notice {
     JudgeStruck,
     /// The organizer has struck one of its scores.
     ScoreStruck,
+    /// Other judges have all seats of the jury.
+    NoSeat,
 }
 
 impl Notice {
@@ -143,6 +145,7 @@ impl Notice {
             Self::WrongAnswer => &texts.not_saved,
             Self::JudgeStruck => &texts.judge_struck,
             Self::ScoreStruck => &texts.score_struck,
+            Self::NoSeat => &texts.no_seat,
         };
         html! { p.notice.good[self == Self::Saved].wait[self == Self::VotedHere] role="alert" { (message) } }
     }

@@ -37,6 +37,8 @@ pub enum Outcome {
     Replaced,
     /// The organizer has struck it.
     Struck,
+    /// Its judge has no seat in the jury.
+    NoSeat,
     /// The round has reached its limit of ballots.
     Full,
     /// The votes were cleared afterwards.
@@ -70,6 +72,7 @@ pub fn show_outcome(
         ),
         Outcome::Replaced => ("wait", "!", &texts.replaced, &texts.replaced_detail),
         Outcome::Struck => ("bad", "!", &texts.full, &texts.struck_detail),
+        Outcome::NoSeat => ("bad", "!", &texts.full, &texts.no_seat),
         Outcome::Full => ("bad", "!", &texts.full, &texts.full_detail),
         Outcome::Cleared => ("bad", "!", &texts.restarted, &texts.restarted_detail),
     };
@@ -79,7 +82,7 @@ pub fn show_outcome(
     };
     let again = match outcome {
         Outcome::Cleared => Some(&texts.vote),
-        Outcome::VotedBefore => None,
+        Outcome::VotedBefore | Outcome::Full => None,
         _ => (definition.voters.per.is_some() && state == ContestState::Open)
             .then_some(&texts.rate_another),
     };

@@ -38,7 +38,7 @@ texts! {
     pick_to_rate decimal_range voted_before_detail voted_here rated restarted restarted_detail replaced replaced_detail
     full full_detail next save saved sheet_hint unscored open_sheet sheet_needs_cookie sheet_unavailable other_judge
     other_code not_saved keep_score scores one_score score_count place reveal_follows unsaved unsaved_instead
-    unsaved_count has_unsaved lost_changes unconfirmed_changes too_late judge_struck score_struck struck_detail
+    unsaved_count has_unsaved lost_changes unconfirmed_changes too_late judge_struck score_struck struck_detail no_seat
     lost_ballots opens_at closes_at lowest_wins time_format min_scores catching_up left_out other_limit cut_rows
     unknown_detail
 }

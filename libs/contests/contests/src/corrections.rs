@@ -1,5 +1,5 @@
 //! Decides which ballots count in a contest with `voters.corrections`: each voter's last one, per value of `voters.per`,
-//! unless the organizer has struck it.
+//! unless the organizer has struck it, or its judge has no seat.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -7,7 +7,10 @@ pub use crate::ledger::versions::BallotVersion;
 use crate::{
     Definition, FieldValue,
     catch_up::LATE_VALUES,
-    ledger::{KEY_SEPARATOR, OTHERS_KEY, RULINGS, VERSIONS, count_tally, list_counters},
+    ledger::{
+        KEY_SEPARATOR, OTHERS_KEY, RULINGS, VERSIONS, count_tally, list_counters,
+        versions::SEAT_LIMIT,
+    },
     spelling::normalized,
     strike::{Ruling, StrikeTarget},
 };
@@ -20,7 +23,7 @@ mod tests;
 pub enum LogVerdict {
     /// The ballot counts.
     Counted,
-    /// Its voter, or the round, had reached the limit of ballots.
+    /// Its voter had reached the limit of ballots, or is a judge without a seat.
     OverLimit,
     /// A later ballot of its voter counts instead.
     Replaced,
@@ -68,11 +71,15 @@ pub struct Corrections<'c> {
     pub current: Vec<BallotVersion<'c>>,
     /// Ballots that would count if the organizer had not struck them, oldest first.
     pub struck: Vec<BallotVersion<'c>>,
+    /// Ballots that would count if their judge had a seat, oldest first.
+    pub unseated: Vec<BallotVersion<'c>>,
     /// Voters of whom no ballot counts.
     pub struck_voters: BTreeSet<&'c str>,
+    /// Judges who have a seat, if no seat is free.
+    full_jury: Option<BTreeSet<&'c str>>,
     /// Verdicts by tenant and id.
     verdicts: HashMap<(&'c str, &'c str), LogVerdict>,
-    /// Number of ballots beyond [`MAX_VERSIONS`](crate::ledger::MAX_VERSIONS), which do not count.
+    /// Number of ballots that an older format has left without a counter, because their round was full.
     pub excess: u64,
 }
 
@@ -125,21 +132,44 @@ impl<'c> Corrections<'c> {
             .into_iter()
             .filter(|((voter, _), _)| struck_voters.contains(voter));
         verdicts.extend(of_struck_voters.map(|(_, id)| (id, LogVerdict::Struck)));
-        let last = versions.into_iter().filter(|version| {
-            matches!(
-                verdicts[&version.id],
-                LogVerdict::Counted | LogVerdict::Struck
-            )
-        });
-        let (current, struck) =
-            last.partition(|version| verdicts[&version.id] == LogVerdict::Counted);
-        Self {
-            current,
-            struck,
+
+        let has_seat_limit = list_counters(counters, SEAT_LIMIT).next().is_some();
+        let full_jury = match definition.voters.judges {
+            Some(seats) if has_seat_limit => assign_seats(seats, &versions, &struck_voters),
+            _ => None,
+        };
+
+        let mut corrections = Self {
             struck_voters,
+            full_jury,
             verdicts,
             excess,
+            ..Self::default()
+        };
+        for version in versions {
+            corrections.add_version(version);
         }
+        corrections
+    }
+
+    /// Adds a ballot to the list that its verdict and its judge's seat call for.
+    fn add_version(&mut self, version: BallotVersion<'c>) {
+        match self.verdicts[&version.id] {
+            LogVerdict::Counted if self.lacks_seat(version.voter) => {
+                self.verdicts.insert(version.id, LogVerdict::OverLimit);
+                self.unseated.push(version);
+            }
+            LogVerdict::Counted => self.current.push(version),
+            LogVerdict::Struck => self.struck.push(version),
+            LogVerdict::OverLimit | LogVerdict::Replaced | LogVerdict::Ruling(_) => {}
+        }
+    }
+
+    /// Returns true if all seats of the jury belong to others, whether this judge has sent a score or not.
+    pub fn lacks_seat(&self, voter: &str) -> bool {
+        self.full_jury
+            .as_ref()
+            .is_some_and(|seated| !seated.contains(voter))
     }
 
     /// Returns the number of entries with such a verdict.
@@ -152,7 +182,7 @@ impl<'c> Corrections<'c> {
 
     /// Returns the verdict on a ballot; `None` if the counters do not contain it yet.
     pub fn find_verdict(&self, tenant: &str, id: &str) -> Option<LogVerdict> {
-        // Once the round is full, no further ballot gets a counter.
+        // In an older format, the last ballots of a full round have no counter.
         self.verdicts
             .get(&(tenant, id))
             .copied()
@@ -182,6 +212,24 @@ impl<'c> Corrections<'c> {
             })
             .collect()
     }
+}
+
+/// Gives the seats to the judges who scored first and are not struck. Returns them if no seat is left.
+fn assign_seats<'c>(
+    seats: u32,
+    versions: &[BallotVersion<'c>],
+    struck_voters: &BTreeSet<&str>,
+) -> Option<BTreeSet<&'c str>> {
+    let mut seated = BTreeSet::new();
+    for version in versions {
+        if Ruling::of_tenant(version.id.0).is_none() && !struck_voters.contains(version.voter) {
+            seated.insert(version.voter);
+        }
+        if seated.len() == seats as usize {
+            return Some(seated);
+        }
+    }
+    None
 }
 
 /// Returns the ballots and rulings in the order in which they were accepted, and the number of those without a counter.

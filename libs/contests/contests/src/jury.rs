@@ -27,7 +27,7 @@ pub struct Jury {
     pub judges: Vec<Judge>,
     /// Number of judges who have sent none; 0 unless `voters.judges` says how many there are.
     pub absent: u32,
-    /// Number of judges beyond `voters.judges`. Their scores count.
+    /// Number of judges beyond `voters.judges`.
     pub surplus: u32,
     /// Judges and single scores that the organizer has struck. Such a judge is not among `judges`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -55,6 +55,9 @@ pub struct Judge {
     pub voter: String,
     /// Choices without a score of this judge.
     pub missing: Vec<String>,
+    /// True if no score of this judge counts, because `voters.judges` others have scored earlier.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_seat: bool,
 }
 
 impl Jury {
@@ -72,6 +75,7 @@ impl Jury {
         let mut versions: Vec<_> = corrections
             .current
             .iter()
+            .chain(&corrections.unseated)
             .map(|version| (version, true))
             .chain(struck_versions)
             .collect();
@@ -82,6 +86,7 @@ impl Jury {
                 name: name_judge(voter, None),
                 voter: voter.to_owned(),
                 missing: choices.to_vec(),
+                lacks_seat: corrections.lacks_seat(voter),
             };
             let judge = by_voter.entry(voter).or_insert_with(new);
             let is_shown = |typed: &&str| {
@@ -148,7 +153,10 @@ impl Jury {
 
     /// Returns one sentence for each judge who lacks a score. Empty if all scores are there.
     pub fn describe_gaps(&self) -> Vec<String> {
-        let incomplete = self.judges.iter().filter(|judge| !judge.missing.is_empty());
+        let incomplete = self
+            .judges
+            .iter()
+            .filter(|judge| !judge.lacks_seat && !judge.missing.is_empty());
         let gaps = incomplete
             .map(|judge| format!("{} has not scored {}", judge.name, judge.missing.join(", ")));
         gaps.chain(self.describe_attendance()).collect()
@@ -156,6 +164,16 @@ impl Jury {
 
     /// Returns a sentence if fewer or more judges than expected have sent scores.
     pub fn describe_attendance(&self) -> Option<String> {
+        let unseated = self.judges.iter().filter(|judge| judge.lacks_seat);
+        let unseated: Vec<&str> = unseated.map(|judge| judge.name.as_str()).collect();
+        if !unseated.is_empty() {
+            return Some(format!(
+                "All seats are taken, so the scores of {} do not count; strike another judge, or raise `voters.judges`",
+                unseated.join(", ")
+            ));
+        }
+
+        // Only in a round of an older format.
         if self.surplus > 0 {
             let present = self.judges.len();
             return Some(format!(
@@ -182,6 +200,13 @@ impl Jury {
                 format_phrase(absent, "judge has", "judges have")
             )),
         }
+    }
+}
+
+impl VoterProof {
+    /// Returns what identifies a voter unless the organizer says so. Without codes, any spectator could join a jury.
+    pub(crate) fn choose_default(is_jury: bool) -> Self {
+        if is_jury { Self::Code } else { Self::Device }
     }
 }
 

@@ -46,9 +46,9 @@ pub struct TemplateAnswers {
     /// Highest number of choices per ballot, for `several-choices`. By default, all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_choices: Option<usize>,
-    /// What identifies a voter.
-    #[serde(default)]
-    pub voters: VoterProof,
+    /// What identifies a voter. By default, `code` for a jury, and otherwise `device`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub voters: Option<VoterProof>,
     /// When people without a token see the standings.
     #[serde(default)]
     pub standings: Visibility,
@@ -58,7 +58,7 @@ pub struct TemplateAnswers {
     /// For `judges`: false for a secret ballot in which the first score counts, instead of a jury with score sheets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jury: Option<bool>,
-    /// For a jury: the number of judges, so that the organizer is warned if one has sent nothing.
+    /// For a jury: the number of judges. The scores of further ones do not count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub judges: Option<u32>,
     /// For `judges` and `stars`: true to leave out the highest and the lowest score of each choice.
@@ -122,11 +122,21 @@ impl TemplateAnswers {
         self.is_first_edition = choice.is_some_and(|field| !field.ignores_case)
             && self.template != Template::OpenAnswer;
         self.jury = self.jury.or(was_secret_rating.then_some(false));
+        if existing.voters.is_jury && self.has_jury() {
+            self.voters = self
+                .voters
+                .or(existing.audience.map(|audience| audience.voters));
+        }
+    }
+
+    fn choose_proof(&self) -> VoterProof {
+        self.voters
+            .unwrap_or(VoterProof::choose_default(self.has_jury()))
     }
 
     fn has_jury(&self) -> bool {
         self.template == Template::Judges
-            && self.voters != VoterProof::Anyone
+            && self.voters != Some(VoterProof::Anyone)
             && self.jury != Some(false)
     }
 
@@ -170,7 +180,7 @@ impl TemplateAnswers {
         };
         lines.extend(rating.map(|(field, limits)| format!("  {field}: {limits}")));
         let mut voters = "ignore_case: true".to_owned();
-        if rating.is_some() && self.voters != VoterProof::Anyone {
+        if rating.is_some() && self.voters != Some(VoterProof::Anyone) {
             voters += ", per: choice";
         }
         if self.has_jury() {
@@ -202,7 +212,7 @@ impl TemplateAnswers {
         lines.push(format!("voters: {{{voters}}}"));
         lines.push(format!(
             "audience: {{voters: {}, standings: {}{reveal}}}",
-            json!(self.voters),
+            json!(self.choose_proof()),
             json!(self.standings)
         ));
         lines.join("\n") + "\n"

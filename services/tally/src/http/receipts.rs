@@ -107,18 +107,25 @@ pub async fn show_receipt(
         .unwrap_or_default()
         .counts;
     let corrections = Corrections::read(definition, &counts.counters);
-    let verdicts: Option<Vec<LogVerdict>> = link
-        .list_ids()
+    let ids = link.list_ids();
+    let verdicts: Option<Vec<LogVerdict>> = ids
         .iter()
         .map(|id| corrections.find_verdict("", id))
         .collect();
+    let lacks_seat = corrections
+        .unseated
+        .iter()
+        .any(|version| ids.iter().any(|id| version.id == ("", id.as_str())));
 
     Ok(match verdicts {
         None => show(Outcome::Undecided(link), &[]),
-        Some(verdicts) if verdicts.contains(&LogVerdict::OverLimit) => show(Outcome::Full, &[]),
+        Some(verdicts) if verdicts.contains(&LogVerdict::OverLimit) && !lacks_seat => {
+            show(Outcome::Full, &[])
+        }
         Some(_) if scores > 0 && find_state(&contest) == ContestState::Open => {
             render_sheet(&contest, &corrections, Some(Notice::Saved), &headers)
         }
+        Some(_) if lacks_seat => show(Outcome::NoSeat, &[]),
         Some(verdicts) if verdicts.contains(&LogVerdict::Struck) => show(Outcome::Struck, &[]),
         Some(verdicts) if verdicts.contains(&LogVerdict::Replaced) => show(Outcome::Replaced, &[]),
         Some(_) => {
@@ -179,6 +186,8 @@ fn render_sheet(
     let voter = key.name_voter(definition.voters.is_jury);
     let notice = if corrections.struck_voters.contains(voter.as_str()) {
         Some(Notice::JudgeStruck)
+    } else if corrections.lacks_seat(&voter) {
+        Some(Notice::NoSeat)
     } else if corrections
         .struck
         .iter()
@@ -195,6 +204,7 @@ fn render_sheet(
         corrections
             .current
             .iter()
+            .chain(&corrections.unseated)
             .filter(|version| version.voter == voter),
     );
     let closes = find_planned_change(contest);

@@ -77,12 +77,15 @@ pub async fn show_jury(client: &Client, name: &str, ui: &mut Ui) -> CommandResul
     }
     let mut table = Table::new(&["JUDGE", "SCORED", "MISSING", "VOTER"]);
     for judge in &jury.judges {
-        let tone = if judge.missing.is_empty() {
+        let tone = if judge.missing.is_empty() && !judge.lacks_seat {
             Tone::Good
         } else {
             Tone::Busy
         };
-        let scored = format!("{} of {}", jury.choices - judge.missing.len(), jury.choices);
+        let mut scored = format!("{} of {}", jury.choices - judge.missing.len(), jury.choices);
+        if judge.lacks_seat {
+            scored += ", no seat";
+        }
         table.row(vec![
             (&judge.name).into(),
             cell(tone, scored),
@@ -100,7 +103,7 @@ pub async fn show_jury(client: &Client, name: &str, ui: &mut Ui) -> CommandResul
     Ok(jury
         .describe_attendance()
         .into_iter()
-        .try_for_each(|absent| ui.print_line(absent))?)
+        .try_for_each(|absent| ui.print_line(escape_controls(&absent)))?)
 }
 
 /// Closes a contest, after a warning if its jury lacks scores.

@@ -64,7 +64,9 @@ pub async fn create(client: &Client, options: &CreateContestOptions, ui: &mut Ui
         options.dry_run && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide);
     // `print_stored` warns about a jury.
     if answers.template == Template::Judges
-        && answers.voters != VoterProof::Code
+        && answers
+            .voters
+            .is_some_and(|voters| voters != VoterProof::Code)
         && (prints_file || !definition.voters.is_jury)
     {
         warn_about_spectators();

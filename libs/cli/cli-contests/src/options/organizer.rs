@@ -30,16 +30,16 @@ pub struct CreateContestOptions {
     /// Maximum number of choices per ballot, for several-choices [default: all].
     #[arg(long, value_name = "N", value_parser = parse_number::<usize>)]
     max_choices: Option<usize>,
-    /// What identifies a voter.
-    #[arg(long, value_enum, default_value_t)]
-    voters: VoterProofName,
+    /// What identifies a voter [default: code for judges, otherwise device].
+    #[arg(long, value_enum)]
+    voters: Option<VoterProofName>,
     /// When the audience sees the standings.
     #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
     standings: VisibilityName,
     /// Show the result at the close, instead of place by place with `contest reveal`.
     #[arg(long)]
     no_reveal: bool,
-    /// Number of judges, so that you are warned if one has sent nothing.
+    /// Number of judges; the scores of further ones do not count.
     #[arg(long, value_name = "N", value_parser = parse_positive)]
     judges: Option<u32>,
     /// Leave out the highest and the lowest score of each choice that has three or more.
@@ -64,11 +64,11 @@ impl CreateContestOptions {
             title: self.title.clone(),
             choices: self.choices.clone(),
             max_choices: self.max_choices,
-            voters: match self.voters {
+            voters: self.voters.map(|voters| match voters {
                 VoterProofName::Device => VoterProof::Device,
                 VoterProofName::Code => VoterProof::Code,
                 VoterProofName::Anyone => VoterProof::Anyone,
-            },
+            }),
             standings: match self.standings {
                 VisibilityName::Live => Visibility::Live,
                 VisibilityName::AfterClose => Visibility::AfterClose,
@@ -100,10 +100,9 @@ enum TemplateName {
 }
 
 /// What identifies a voter.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum VoterProofName {
     /// One vote per browser: stops casual repeats, but not a script.
-    #[default]
     Device,
     /// One vote per code that you hand out: the only way to stop a script.
     Code,

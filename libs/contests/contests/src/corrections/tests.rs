@@ -15,6 +15,8 @@ use crate::{
     strike::StrikeCommand,
 };
 
+mod seats;
+
 /// Id, judge, band and score.
 type Score = (&'static str, &'static str, &'static str, f64);
 
@@ -155,7 +157,7 @@ fn a_repeat_of_the_old_score_does_not_undo_its_correction_even_if_the_log_gets_t
 }
 
 #[test]
-fn a_ballot_beyond_the_limit_of_the_round_is_reported_as_over_the_limit() {
+fn a_ballot_that_an_older_format_has_left_out_of_a_full_round_stays_over_the_limit() {
     let contest = create_contest("", JURY);
     let mut excess = accept(&contest, 1, ("2", "ana", "Luna", 9.0), Counted);
     excess.merge_excess_keys(VERSIONS, |_| false);
@@ -245,7 +247,7 @@ fn a_jury_shows_its_gaps_under_the_current_names_and_without_removed_choices() {
     let jury = Jury::review(&smaller, &Corrections::read(&smaller, &counts.counters)).unwrap();
     assert_eq!(
         jury.describe_attendance().unwrap(),
-        "2 judges have sent scores, 1 more than expected; all count"
+        "All seats are taken, so the scores of Code 2 do not count; strike another judge, or raise `voters.judges`"
     );
     assert_eq!(
         export(&changed, &counts),

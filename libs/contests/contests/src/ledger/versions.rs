@@ -12,12 +12,16 @@ use crate::{
 
 /// Name under which these counters take the place of all tallies. No tally can have it.
 pub const VERSIONS: &str = "!";
-/// Maximum number of these counters per round, because standings read all of them after each change.
+/// Number of entries at which `ingest` refuses further ballots for a round, because standings read all of these counters
+/// after each change. Ballots that it has accepted always get one.
 pub const MAX_VERSIONS: usize = 50_000;
 /// The name for an organizer's strikes, which must also work in a round that a flood of ballots has filled.
 pub const RULINGS: &str = "!!";
-/// Maximum number of these per round.
+/// Number of these per round at which `ingest` refuses further ones.
 pub const MAX_RULINGS: usize = 10_000;
+/// Name of the counter that limits a jury to `voters.judges`. Rounds whose ballots were all counted in an older format
+/// lack it, so they keep their results.
+pub(crate) const SEAT_LIMIT: &str = "!seats";
 
 /// Takes the place of a field's name in a key, before the name of a field that no tally may count.
 const WITHHELD: &str = "~h";
@@ -93,13 +97,23 @@ pub(super) fn list_versions(
                 amount,
             })
         };
-    batch
+    let mut increments: Vec<Increment> = batch
         .ballots
         .iter()
         .zip(verdicts)
         .enumerate()
         .filter_map(to_increment)
-        .collect()
+        .collect();
+
+    let is_new_ballot = |one: &Increment| one.tally == VERSIONS && one.amount > 0;
+    if definition.voters.is_jury && increments.iter().any(is_new_ballot) {
+        increments.push(Increment {
+            tally: SEAT_LIMIT.to_owned(),
+            key: String::new(),
+            amount: 1,
+        });
+    }
+    increments
 }
 
 /// Returns false for free text that only the log needs, such as a comment.

@@ -22,7 +22,8 @@ impl Totals {
         let rulings =
             corrections.count_verdicts(|verdict| matches!(verdict, LogVerdict::Ruling(_)));
         self.set_aside(corrections.struck.len() as u64, rulings);
-        self.over_limit += self.take_counted(corrections.excess);
+        self.over_limit +=
+            self.take_counted(corrections.excess + corrections.unseated.len() as u64);
     }
 
     /// Moves struck ballots and the organizer's entries out of `counted`.

@@ -12,7 +12,7 @@ fn answers(template: Template, choices: &[&str]) -> TemplateAnswers {
 }
 
 #[test]
-fn every_template_counts_one_ballot_per_device_is_revealed_and_keeps_texts_as_they_are() {
+fn every_template_counts_one_ballot_per_voter_is_revealed_and_keeps_texts_as_they_are() {
     for template in [
         Template::OneChoice,
         Template::SeveralChoices,
@@ -102,4 +102,25 @@ fn the_answers_of_a_stored_contest_give_the_same_contest_again() {
     let mut again = answers(Template::Judges, &["a"]);
     again.keep_rules_of(&stored);
     assert_eq!(again.to_definition("songs").unwrap(), stored);
+}
+
+#[test]
+fn a_new_jury_has_codes_and_a_stored_one_keeps_its_devices() {
+    let find_proof = |contest: &Definition| contest.audience.unwrap().voters;
+    let mut jury = answers(Template::Judges, &["a"]);
+    let new = jury.to_definition("songs").unwrap();
+    assert_eq!(find_proof(&new), VoterProof::Code);
+    let stars = answers(Template::Stars, &["a"]).to_definition("songs");
+    assert_eq!(find_proof(&stars.unwrap()), VoterProof::Device);
+
+    let file = jury.to_file("songs");
+    let without_proof = file.replace("voters: \"code\", ", "");
+    assert_ne!(without_proof, file);
+    assert_eq!(Definition::parse(&without_proof).unwrap(), new);
+
+    let open = Definition::parse(&file.replace("\"code\"", "device")).unwrap();
+    let stored = Definition::parse_canonical_json(open.canonical_json()).unwrap();
+    assert_eq!(find_proof(&stored), VoterProof::Device);
+    jury.keep_rules_of(&stored);
+    assert_eq!(jury.to_definition("songs").unwrap(), stored);
 }

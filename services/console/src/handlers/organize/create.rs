@@ -153,13 +153,14 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
         standings,
         ..
     } = *form;
-    let voters = form
-        .jury_voters
-        .filter(|_| template == Template::Judges)
-        .unwrap_or(form.voters);
+    let voters = if template == Template::Judges {
+        form.jury_voters
+    } else {
+        Some(form.voters)
+    };
     let mut judges = None;
     if template == Template::Judges
-        && voters != VoterProof::Anyone
+        && voters != Some(VoterProof::Anyone)
         && !form.judges.trim().is_empty()
     {
         match parse_number(&form.judges, MAX_JUDGES) {

@@ -27,7 +27,8 @@ pub(super) fn render_jury(definition: &Definition, jury: &Jury, round: Option<Ro
                 @for judge in &jury.judges {
                     li data-key=(judge.voter) {
                         strong { bdi { (judge.name) } } " "
-                        @if judge.missing.is_empty() { span.good { "has scored all" } }
+                        @if judge.lacks_seat { span.busy { "has no seat" } }
+                        @else if judge.missing.is_empty() { span.good { "has scored all" } }
                         @else { span.busy { "has not scored " bdi { (judge.missing.join(", ")) } } }
                         @if round.is_some() {
                             " · "
@@ -86,7 +87,7 @@ pub fn confirm_strike(
         form method="post" action=(confirmed_path(&definition.name)) {
             (render_subject(&judge.voter, round))
             h2 { "The judge" }
-            p.hint { "No score of this judge counts in this round, not even a later one." }
+            p.hint { "No score of this judge counts in this round, not even a later one. The seat goes to the next judge who scores, or who has scored without a seat." }
             p.actions { button.danger type="submit" { "Strike this judge" } a.button href=(path) { "Cancel" } }
             h2 { "One score" }
             p.hint { "The judge can enter another one until the close." }

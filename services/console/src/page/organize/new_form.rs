@@ -119,7 +119,7 @@ const FIELDS: [(&str, &str, &str); 9] = [
     (
         "judges",
         "Number of judges",
-        "Optional. You are then warned if a judge has sent nothing.",
+        "Optional. No more judges count, even if you print spare codes.",
     ),
     ("voters", "Who may vote", ""),
     ("jury_voters", "Who may score", ""),

@@ -297,7 +297,9 @@ fn a_jury_rehearses_corrects_and_is_revealed_on_the_command_line() {
 #[test]
 fn an_organizer_strikes_a_judge_after_the_close_and_the_standings_equal_the_log() {
     let live = Live::start(&[]);
-    let open = live.run(&format!("{CREATE} --template judges --dry-run"));
+    let open = live.run(&format!(
+        "{CREATE} --template judges --voters device --dry-run"
+    ));
     assert_eq!(
         open.err
             .matches("anybody who finds the address can score")
@@ -306,9 +308,7 @@ fn an_organizer_strikes_a_judge_after_the_close_and_the_standings_equal_the_log(
         "{}",
         open.err
     );
-    let created = live.run(&format!(
-        "{CREATE} --template judges --voters code --no-reveal"
-    ));
+    let created = live.run(&format!("{CREATE} --template judges --no-reveal"));
     assert!(
         created.code == 0 && !created.err.contains("anybody"),
         "{}",

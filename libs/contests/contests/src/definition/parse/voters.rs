@@ -1,6 +1,6 @@
 //! Parses who may vote, and how often: `audience`, `voters` and `access`.
 
-use document::{Reader, YamlMap};
+use document::{Node, Reader, YamlMap};
 
 use super::{
     super::{Audience, BallotField, MAX_JUDGES, Visibility, VoterProof, VoterRules},
@@ -25,11 +25,24 @@ pub(super) fn read_audience(reader: &mut Reader, root: &YamlMap<'_>) -> Option<A
         .get("standings")
         .and_then(|at| reader.word(at, &["live", "after_close", "never"]));
     Some(Audience {
-        voters: [VoterProof::Device, VoterProof::Code, VoterProof::Anyone][voters.unwrap_or(0)],
+        voters: match voters {
+            Some(word) => [VoterProof::Device, VoterProof::Code, VoterProof::Anyone][word],
+            None => VoterProof::choose_default(has_jury(root)),
+        },
         standings: [Visibility::Live, Visibility::AfterClose, Visibility::Never]
             [standings.unwrap_or(0)],
         reveal: read_flag(reader, &map, "reveal"),
     })
+}
+
+/// Returns true if `voters.jury` is set. [`read_voter_rules`] reports its problems.
+fn has_jury(root: &YamlMap<'_>) -> bool {
+    let Some(Node::Map(rules)) = root.get("voters").map(|at| at.node) else {
+        return false;
+    };
+    rules
+        .iter()
+        .any(|(key, rule)| key.value == "jury" && matches!(rule.value, Node::Bool(true)))
 }
 
 pub(super) fn read_voter_rules(

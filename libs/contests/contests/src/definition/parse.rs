@@ -14,6 +14,7 @@ use super::{
 mod fields;
 mod privacy;
 mod routes;
+mod sizes;
 mod tallies;
 mod voters;
 
@@ -60,7 +61,9 @@ impl Definition {
     /// # Errors
     /// As for [`Definition::parse`].
     pub fn parse_with_warnings(text: &str) -> Result<(Self, Vec<Problem>), Vec<Problem>> {
-        check_document(&document::parse(text, MAX_FILE_BYTES)?, Origin::File)
+        let root = document::parse(text, MAX_FILE_BYTES)?;
+        sizes::check_sizes(&root)?;
+        check_document(&root, Origin::File)
     }
 
     /// Parses the JSON of [`Definition::canonical_json`]. Its size has no limit, because it can be much larger than the

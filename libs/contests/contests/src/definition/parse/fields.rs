@@ -1,6 +1,6 @@
 //! Parses the fields of a ballot.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use document::{Node, Reader, YamlMap, YamlValue};
 
@@ -12,7 +12,7 @@ use super::{
     },
     parse_title,
 };
-use crate::{decimal, duration, spelling::is_same_text};
+use crate::{decimal, duration, spelling::normalized};
 
 mod unit;
 
@@ -172,9 +172,10 @@ fn read_removed(reader: &mut Reader, at: &YamlValue<'_>, values: &[String]) -> V
         MAX_VALUES
     };
     let removed = read_values(reader, at, MAX_TEXT_LENGTH, limit).unwrap_or_default();
+    let gone: HashSet<_> = removed.iter().map(|value| normalized(value)).collect();
     if let Some(value) = values
         .iter()
-        .find(|value| removed.iter().any(|gone| is_same_text(gone, value)))
+        .find(|value| gone.contains(&normalized(value)))
     {
         reader.report_problem(
             at,
@@ -226,18 +227,27 @@ fn read_renamed(
     let Some(map) = reader.open_map(at) else {
         return vec![];
     };
+
+    let listed: HashSet<&str> = values.iter().map(String::as_str).collect();
+    let mut by_spelling = HashMap::<_, Vec<&str>>::new();
+    for value in values {
+        by_spelling
+            .entry(normalized(value))
+            .or_default()
+            .push(value);
+    }
+
     let mut renamed = Vec::new();
     for (old, at) in map.iter() {
         let Some(new) = reader.text(at) else { continue };
-        if !values.iter().any(|value| value == new) {
+        if !listed.contains(new) {
             reader.report_problem(
                 at,
                 "not_a_value",
                 format!("`{new}` is not one of the field's `values`"),
             );
-        } else if values
-            .iter()
-            .any(|value| value != new && is_same_text(value, old))
+        } else if let Some(namesakes) = by_spelling.get(&normalized(old))
+            && namesakes.iter().any(|value| *value != new)
         {
             let message =
                 format!("`{old}` is still one of the `values`, so its votes cannot go to `{new}`");
@@ -263,6 +273,7 @@ fn read_renamed_texts(
             "out_of_range",
             format!("expected at most {MAX_EDITED_TEXTS} texts"),
         );
+        return vec![];
     }
     let mut renamed = Vec::new();
     let mut new_names = HashMap::new();
@@ -449,7 +460,12 @@ fn read_values(
     if items.is_empty() || items.len() > limit {
         reader.report_problem(at, "out_of_range", format!("expected 1 to {limit} values"));
     }
+    if items.len() > limit {
+        return None;
+    }
+
     let mut values: Vec<String> = Vec::new();
+    let mut known = HashSet::new();
     for at in &items {
         let Some(value) = reader.text(at) else {
             continue;
@@ -459,7 +475,7 @@ fn read_values(
                 "expected 1 to {max_length} characters on one line, without surrounding spaces"
             );
             reader.report_problem(at, "not_a_value", message);
-        } else if values.iter().any(|v| v == value) {
+        } else if !known.insert(value) {
             reader.report_problem(at, "duplicate", format!("`{value}` is listed twice"));
         } else {
             values.push(value.to_owned());

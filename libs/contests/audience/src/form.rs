@@ -1,100 +1,18 @@
-//! The form for phones, and the answers that it sends.
+//! The form for phones.
+
+use std::collections::HashSet;
 
 use contests::{
-    Definition, FieldValue, Round,
-    ballot::BallotResult,
-    decimal,
+    Definition, FieldValue, Round, decimal,
     definition::{BallotField, CHOICE_SEPARATOR, FieldType, JUDGE_FIELD, MAX_INTEGER, VoterProof},
 };
 use jiff::Timestamp;
 use maud::{Html, html};
 
-use crate::{Page, Texts, document::PHONE_STYLES, schedule::render_schedule, vote_path};
+use crate::{Answers, Page, Texts, document::PHONE_STYLES, schedule::render_schedule, vote_path};
 
 #[cfg(test)]
 mod tests;
-
-/// Name of the form's random value. No field begins with an underscore.
-const NONCE: &str = "_n";
-/// Name of the round in which the form was opened.
-const ROUND: &str = "_r";
-
-/// What a person has entered.
-#[derive(Debug, Clone, Default)]
-pub struct Answers(pub(crate) Vec<(String, String)>);
-
-impl Answers {
-    /// Parses the body of a sent form.
-    pub fn parse(body: &[u8]) -> Self {
-        Self(form_urlencoded::parse(body).into_owned().collect())
-    }
-
-    /// Returns the answers of a new form, with a code if there is one.
-    pub fn with_code(code: Option<&str>) -> Self {
-        Self(
-            code.map(|code| ("voter".to_owned(), code.to_owned()))
-                .into_iter()
-                .collect(),
-        )
-    }
-
-    fn list<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a str> {
-        self.0
-            .iter()
-            .filter(move |(key, _)| key == name)
-            .map(|(_, value)| value.as_str())
-    }
-
-    /// Returns the first answer of this name, or an empty text.
-    pub fn get(&self, name: &str) -> &str {
-        self.list(name).next().unwrap_or_default()
-    }
-
-    /// Returns true if the form was opened in another round, for example in a rehearsal.
-    pub fn is_from_other_round(&self, round: Round) -> bool {
-        self.get(ROUND).parse().is_ok_and(|own: Round| own != round)
-    }
-
-    /// Renders the hidden inputs of every form.
-    pub(crate) fn render_hidden(&self, round: Round) -> Html {
-        // A form that comes back keeps its value, so that sending it again makes no second ballot.
-        let nonce = self
-            .list(NONCE)
-            .next()
-            .map_or_else(|| hex::encode(rand::random::<[u8; 16]>()), str::to_owned);
-        html! {
-            input type="hidden" name=(NONCE) value=(nonce);
-            input type="hidden" name=(ROUND) value=(round);
-        }
-    }
-
-    /// Checks the answers as a ballot.
-    ///
-    /// # Errors
-    /// All faults of the ballot.
-    pub fn to_ballot<'a>(
-        &'a self,
-        definition: &Definition,
-        id: &'a str,
-        voter: &'a str,
-    ) -> BallotResult<'a> {
-        let mut texts = vec![Vec::new(); definition.fields.len()];
-        // The form's own inputs begin with an underscore.
-        for (name, value) in self.0.iter().filter(|(name, _)| !name.starts_with('_')) {
-            // The exact name wins over other spellings.
-            let is_meant = |position: &usize| {
-                let exact = &definition.fields[*position].name;
-                name == exact || self.list(exact).next().is_none()
-            };
-            if let Some(position) = definition.guess_position(name).filter(is_meant) {
-                texts[position].push(value.as_str());
-            }
-        }
-        let join =
-            |texts: Vec<&str>| FieldValue::Text(texts.join(&CHOICE_SEPARATOR.to_string()).into());
-        definition.check_values(id, voter, texts.into_iter().map(join).collect())
-    }
-}
 
 /// Message above a form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -236,7 +154,7 @@ impl<'a> Form<'a> {
             .voters
             .per
             .is_some_and(|per| self.definition.fields[per].name == *name);
-        let is_chosen = |value: &str| self.answers.list(name).any(|answer| answer == value);
+        let chosen: HashSet<&str> = self.answers.list(name).collect();
         let heading = html! {
             @if let Some(title) = find_title(self.definition, texts, field) { b dir="auto" { (title) } }
             small { (if is_rated { texts.pick_to_rate.clone() } else if field.has_stars() { String::new() } else { describe_limits(texts, field) }) @if !is_required { " (" (texts.optional) ")" } }
@@ -250,7 +168,7 @@ impl<'a> Form<'a> {
                         @let was_rated = is_rated && self.rated.contains(&value.as_str());
                         label {
                             input type=(if is_single { "radio" } else { "checkbox" }) name=(name) value=(value)
-                                checked[is_chosen(value)] required[is_single && is_required && position == 0]
+                                checked[chosen.contains(value.as_str())] required[is_single && is_required && position == 0]
                                 disabled[was_rated];
                             bdi { (value) }
                             @if was_rated { small { "✓ " (texts.rated) } }
@@ -261,7 +179,7 @@ impl<'a> Form<'a> {
             FieldType::Integer { max, .. } if field.has_stars() => html! {
                 fieldset.stars { legend { (heading) }
                     @for stars in (1..=*max).map(|stars| stars.to_string()) {
-                        label { input type="radio" name=(name) value=(stars) checked[is_chosen(&stars)] required[is_required] aria-label=(stars); "★" }
+                        label { input type="radio" name=(name) value=(stars) checked[chosen.contains(stars.as_str())] required[is_required] aria-label=(stars); "★" }
                     }
                 }
             },

@@ -4,6 +4,7 @@
 //! `ingest` serves the form at [`vote_path`], so that a vote waits for no store. `tally` serves receipts, score sheets
 //! and the big screen. None of these pages looks at a token, and each is one response without further files.
 
+mod answers;
 mod codes;
 mod document;
 mod form;
@@ -17,9 +18,10 @@ mod status;
 mod texts;
 mod voted;
 
+pub use answers::Answers;
 pub use codes::format_codes;
 pub use document::{Page, list_cookies};
-pub use form::{Answers, Form, Notice};
+pub use form::{Form, Notice};
 pub use proof::{Identity, MAX_CODES, SheetKey, Signer, name_voter};
 pub use qr::{draw_qr_code, print_qr_code};
 pub use receipt::{Receipt, ReceiptLink};

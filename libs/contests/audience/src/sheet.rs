@@ -3,10 +3,12 @@
 //! Only changed rows become ballots, so a sheet that is out of date overwrites no other score. A new name alone
 //! sends the first scored row again.
 
+use std::collections::HashSet;
+
 use contests::{
     Ballot, Definition, FieldValue, Round,
     corrections::BallotVersion,
-    definition::{BallotField, FieldType, JUDGE_FIELD, VoterProof},
+    definition::{BallotField, FieldType, JUDGE_FIELD, MAX_TEXT_LENGTH, VoterProof},
 };
 use jiff::Timestamp;
 use maud::{Html, html};
@@ -28,6 +30,8 @@ pub const SHEET_COOKIE: &str = "marea_sheet";
 const OWNER: &str = "_v";
 /// Begins the name of a hidden input with the value that counted when the sheet was shown.
 const SAVED_PREFIX: &str = "_saved:";
+/// Length in bytes above which a judge's name is longer than any input allows.
+const MAX_NAME_BYTES: usize = 4 * MAX_TEXT_LENGTH;
 
 /// Returns true if voters get a sheet: they are devices or codes, and may correct numbers for each choice.
 pub fn has_sheet(definition: &Definition) -> bool {
@@ -72,6 +76,13 @@ fn name_input(field: &BallotField, row: &str) -> String {
     }
 }
 
+/// Names of the inputs with a wrong answer.
+struct WrongInputs<'a> {
+    /// The one that gets the focus.
+    first: Option<&'a String>,
+    all: HashSet<&'a String>,
+}
+
 /// A score sheet.
 #[derive(Debug, Clone, Copy)]
 pub struct Sheet<'a> {
@@ -114,7 +125,7 @@ impl Sheet<'_> {
         }
         // The first answer of a name is used, and the judge's newest name should be.
         answers.reverse();
-        Answers(answers)
+        Answers::new(answers)
     }
 
     /// Returns only the answers that the judge has changed, as if nothing had been saved before.
@@ -124,7 +135,7 @@ impl Sheet<'_> {
                 && (input == JUDGE_FIELD
                     || text.trim() != answers.get(&format!("{SAVED_PREFIX}{input}")))
         };
-        Answers(answers.0.iter().filter(is_change).cloned().collect())
+        Answers::new(answers.pairs().iter().filter(is_change).cloned().collect())
     }
 
     /// Returns true if a sent sheet differs from the one that was shown.
@@ -132,7 +143,7 @@ impl Sheet<'_> {
         let is_change = |(input, text): &(String, String)| {
             !input.starts_with('_') && text.trim() != answers.get(&format!("{SAVED_PREFIX}{input}"))
         };
-        answers.0.iter().any(is_change)
+        answers.pairs().iter().any(is_change)
     }
 
     /// Returns the voter whose sheet was sent; `None` for any other form.
@@ -169,6 +180,13 @@ impl Sheet<'_> {
             // A new name needs a ballot that carries it.
             rows.extend(list_rows(definition).find(|(_, row)| self.is_scored(row)));
         }
+
+        // Each row has the name, so a long one must not be checked for each.
+        let name = self.answers.get(JUDGE_FIELD);
+        if name.len() > MAX_NAME_BYTES {
+            return Err(vec![JUDGE_FIELD.to_owned()]);
+        }
+
         let mut ballots = Vec::new();
         let mut wrong_inputs = Vec::new();
         for (choice, row) in rows {
@@ -206,6 +224,10 @@ impl Sheet<'_> {
     /// Returns the page.
     pub fn render(&self, texts: &Texts, notice: Option<Notice>, wrong_inputs: &[String]) -> Page {
         let definition = self.definition;
+        let wrong_inputs = &WrongInputs {
+            first: wrong_inputs.first(),
+            all: wrong_inputs.iter().collect(),
+        };
         let has_codes = definition
             .audience
             .is_some_and(|audience| audience.voters == VoterProof::Code);
@@ -268,7 +290,7 @@ impl Sheet<'_> {
         field: &BallotField,
         (label, row): (&str, &str),
         is_required: bool,
-        wrong: &[String],
+        wrong: &WrongInputs<'_>,
     ) -> Html {
         let name = name_input(field, row);
         let (mode, length) = choose_input(field);
@@ -276,14 +298,14 @@ impl Sheet<'_> {
         let saved = self.read_saved(&name);
         html! {
             input name=(name) value=(typed) inputmode=(mode) maxlength=(length) required[is_required]
-                data-saved=(saved) data-label=(label) aria-invalid=[wrong.contains(&name).then_some("true")]
-                autofocus[wrong.first() == Some(&name)];
+                data-saved=(saved) data-label=(label) aria-invalid=[wrong.all.contains(&name).then_some("true")]
+                autofocus[wrong.first == Some(&name)];
             span.unsaved {
                 @if saved.is_empty() || field.name == JUDGE_FIELD { (texts.unsaved) }
                 @else { (texts.unsaved_instead.replace("{score}", saved)) }
             }
             @if !saved.is_empty() { input type="hidden" name={ (SAVED_PREFIX) (name) } value=(saved); }
-            @if wrong.contains(&name) {
+            @if wrong.all.contains(&name) {
                 span.fault role="alert" {
                     @if typed.trim().is_empty() && !saved.is_empty() { (texts.keep_score) }
                     @else { (texts.check_answer) " " (describe_limits(texts, field)) }

@@ -91,7 +91,7 @@ async fn show_form(
     ingest.0.contests.wake_contest(&name).await;
     let visit = Visit::begin(&ingest, &name, peer, &headers, None).map_err(keep_link_valid)?;
 
-    let parameters = Answers::parse(query.unwrap_or_default().as_bytes());
+    let parameters = Answers::parse(query.unwrap_or_default().as_bytes()).unwrap_or_default();
     let show = if has_sheet(&visit.contest.definition) {
         sheet::open
     } else {
@@ -109,7 +109,9 @@ async fn cast_form(
 ) -> Result<Response, Page> {
     // First, because the contest may close while the body arrives.
     let body = axum::body::to_bytes(body, MAX_FORM_BYTES).await;
-    let answers = body.as_deref().map(Answers::parse).unwrap_or_default();
+    let answers = body.as_deref().ok().and_then(Answers::parse);
+    let body = if answers.is_some() { body.ok() } else { None };
+    let answers = answers.unwrap_or_default();
 
     ingest
         .0
@@ -117,7 +119,7 @@ async fn cast_form(
         .wake_contest(&name.to_ascii_lowercase())
         .await;
     let visit = Visit::begin(&ingest, &name, peer, &headers, Some(&answers))?;
-    let Ok(body) = body else {
+    let Some(body) = body else {
         return Ok(ballot::show_again(
             &visit,
             &Answers::default(),

@@ -42,7 +42,7 @@ fn a_form_with_a_hundred_choices_is_small_and_preselects_nothing() {
 #[test]
 fn ticked_boxes_and_a_decimal_comma_become_a_ballot() {
     let choices = vec!["Mon".to_owned(), "Tue".to_owned()];
-    let answers = Answers::parse(b"choice=Tue&choice=Mon");
+    let answers = Answers::parse(b"choice=Tue&choice=Mon").unwrap();
     let ballot = answers
         .to_ballot(
             &create_contest(Template::SeveralChoices, choices.clone()),
@@ -51,9 +51,23 @@ fn ticked_boxes_and_a_decimal_comma_become_a_ballot() {
         )
         .unwrap();
     assert_eq!(ballot.values, [FieldValue::Text("Mon;Tue".into())]);
-    let answers = Answers::parse(b"choice=Tue&score=7%2C5");
+    let answers = Answers::parse(b"choice=Tue&score=7%2C5").unwrap();
     let ballot = answers
         .to_ballot(&create_contest(Template::Judges, choices), "1", "v")
         .unwrap();
     assert_eq!(ballot.values[1], FieldValue::Integer(75));
+}
+
+#[test]
+fn a_form_with_too_many_inputs_or_names_is_refused() {
+    let contest = create_contest(Template::SeveralChoices, vec!["Mon".to_owned()]);
+    assert!(Answers::parse("a=1&".repeat(8_192).as_bytes()).is_some());
+    assert!(Answers::parse("a=1&".repeat(8_193).as_bytes()).is_none());
+
+    for (others, is_valid) in [(63, true), (64, false)] {
+        let others: Vec<String> = (0..others).map(|n| format!("x{n}=1")).collect();
+        let body = format!("{}&Choice=Mon&_n=1", others.join("&"));
+        let answers = Answers::parse(body.as_bytes()).unwrap();
+        assert_eq!(answers.to_ballot(&contest, "1", "v").is_ok(), is_valid);
+    }
 }

@@ -20,7 +20,7 @@ fn list_changes(
     definition: &Definition,
     body: &str,
 ) -> Result<Vec<Vec<FieldValue<'static>>>, Vec<String>> {
-    let answers = Answers::parse(body.as_bytes());
+    let answers = Answers::parse(body.as_bytes()).unwrap();
     let ballots = Sheet {
         definition,
         round: Round::FIRST,

@@ -1,5 +1,7 @@
 //! Phones that vote through `marea up --share`.
 
+mod jury;
+
 use std::{process::Command, time::Duration};
 
 use reqwest::{Method, Response};

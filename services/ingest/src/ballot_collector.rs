@@ -9,6 +9,7 @@ use std::{collections::VecDeque, sync::Arc};
 use contests::{
     Ballot, BallotFault, BallotId,
     api::{MAX_REPORTED_PROBLEMS, Rejected},
+    ballot::FaultDetail,
     batch::{self, Segment},
     strike::Ruling,
 };
@@ -243,6 +244,16 @@ impl BallotCollector {
     pub fn reject_ballot(&mut self, position: u32, faults: Vec<BallotFault>) {
         self.ingest.count_faults(&faults);
         self.result.add_rejection(position, faults);
+    }
+
+    /// Returns the number of refused ballots so far.
+    pub fn count_rejections(&self) -> u64 {
+        self.result.rejections
+    }
+
+    /// Returns how much the response can say about the next invalid ballot.
+    pub fn choose_detail(&self) -> FaultDetail {
+        FaultDetail::after(self.result.rejected.len())
     }
 
     /// Keeps the ids of the first and the last ballot for the response.

@@ -18,6 +18,7 @@ mod front_service;
 mod group_commit;
 mod grpc;
 mod http;
+mod large_bodies;
 pub mod proto;
 mod refusal;
 mod request_metrics;

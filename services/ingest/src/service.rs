@@ -19,6 +19,7 @@ use crate::{
     active_contests::ActiveContests,
     config::{Config, DRAIN_TIMEOUT},
     group_commit::{BatchSettings, GroupCommit},
+    large_bodies::LargeBodies,
     request_metrics::RequestCounters,
 };
 
@@ -38,6 +39,7 @@ pub(crate) struct ServiceParts {
     pub(crate) draw_key: Secret,
     pub(crate) trusted_proxies: Vec<ipnet::IpNet>,
     pub(crate) requests: RequestCounters,
+    pub(crate) large_bodies: LargeBodies,
     /// Contest for votes if a path names none.
     pub(crate) votes_contest: String,
     /// Contest for scores if a path names none.
@@ -94,6 +96,7 @@ impl Ingest {
             draw_key: config.draw_key.clone(),
             trusted_proxies: config.trusted_proxies.clone(),
             requests: RequestCounters::default(),
+            large_bodies: LargeBodies::default(),
             votes_contest: config.votes_contest.clone(),
             scores_contest: config.scores_contest.clone(),
             shared_address: OnceLock::new(),

@@ -102,5 +102,15 @@ pub(crate) fn is_same_key(name: &str, key: &str) -> bool {
     {
         return false;
     }
+    // Other spellings have the same letters and digits, unless one has accents.
+    if name.is_ascii() && key.is_ascii() && !list_letters(name).eq(list_letters(key)) {
+        return false;
+    }
     find_label(std::iter::once((name, None)), key).is_some()
+}
+
+fn list_letters(text: &str) -> impl Iterator<Item = u8> {
+    text.bytes()
+        .filter(u8::is_ascii_alphanumeric)
+        .map(|byte| byte.to_ascii_lowercase())
 }

@@ -10,6 +10,8 @@ mod body;
 mod check;
 mod draw;
 mod input;
+#[cfg(test)]
+mod limit_tests;
 mod read;
 mod scalar;
 #[cfg(test)]
@@ -19,6 +21,7 @@ mod values;
 pub use body::{BallotError, BallotResult, BodyError, JsonError};
 pub use check::split_at_commas;
 pub(crate) use check::{find_value_fault, missing_fault};
+pub use read::FaultDetail;
 
 pub use crate::spelling::MAX_VOTER_LENGTH;
 

@@ -24,6 +24,16 @@ const BREAKS: [char; 8] = [
     '\n', '\r', '\t', '\u{b}', '\u{c}', '\u{85}', '\u{2028}', '\u{2029}',
 ];
 
+/// Factor by which another spelling can make a name longer in bytes. Decomposed Korean needs 3.
+const SPELLING_FACTOR: usize = 4;
+/// Further bytes that a spelling of a name may have, for spaces and invisible characters.
+const SPACING_BYTES: usize = 64;
+
+/// Returns the length in bytes above which a text is no spelling of a name of this length.
+pub(crate) fn limit_spelling(name_bytes: usize) -> usize {
+    SPELLING_FACTOR * name_bytes + SPACING_BYTES
+}
+
 /// Normalizes a text: composed (NFC), with plain spaces. Borrows if it is already normalized, as almost all texts are.
 pub fn normalized(text: &str) -> Cow<'_, str> {
     if text.is_ascii()
@@ -87,7 +97,7 @@ pub fn straighten_quotes(text: &str) -> Cow<'_, str> {
 }
 
 /// Returns true for the soft hyphen, characters without a width, marks of direction, and selectors of variants.
-fn is_invisible(character: char) -> bool {
+pub(crate) fn is_invisible(character: char) -> bool {
     matches!(
         character,
         '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{fe00}'..='\u{fe0f}' | '\u{feff}'

@@ -50,7 +50,7 @@ impl Interface for Ingest {
                 &headers,
                 peer,
                 &message,
-                &MessageNames::from_message(&message),
+                &mut MessageNames::from_message(&message),
             )
             .await?;
         let result = match message.ballots.as_slice() {
@@ -103,7 +103,7 @@ impl Interface for Ingest {
                     Ok(Some(message)) => {
                         names.update_from(&message);
                         let collected = ingest
-                            .cast_streamed_message(&headers, peer, &message, &names)
+                            .cast_streamed_message(&headers, peer, &message, &mut names)
                             .await;
                         let next = collected.is_ok().then_some((messages, names));
                         Some((collected, next))
@@ -130,7 +130,7 @@ impl Ingest {
         headers: &HeaderMap,
         peer: Peer,
         message: &CastRequest,
-        names: &MessageNames,
+        names: &mut MessageNames,
     ) -> Result<AdmittedMessage, Status> {
         if !self.0.commit.backpressure.accepts_requests() {
             return Err(to_status(Refusal::NotAccepted));
@@ -202,14 +202,20 @@ impl Ingest {
         } = admitted;
         let mut collector = BallotCollector::new(self, contest.clone(), sender);
 
+        // Trimmed once, and not for each ballot.
+        let voter = message.voter.trim();
         for (position, ballot) in (0..).zip(&message.ballots) {
-            match read_ballot(&contest.definition, &positions, &message.voter, ballot) {
+            match read_ballot(&contest.definition, &positions, voter, ballot) {
                 Ok(ballot) => collector.add_ballot(position, ballot),
                 Err(faults) => collector.reject_ballot(position, faults),
             }
         }
 
         collector.flush_segments().await;
+        if collector.count_rejections() > 0 {
+            // Only valid ballots make a stream wait for the broker, which lets other requests run.
+            tokio::task::yield_now().await;
+        }
         collector
     }
 
@@ -218,7 +224,7 @@ impl Ingest {
         headers: &HeaderMap,
         peer: Peer,
         message: &CastRequest,
-        names: &MessageNames,
+        names: &mut MessageNames,
     ) -> Result<BallotCollector, Status> {
         let admitted = self.admit_message(headers, peer, message, names).await?;
         Ok(self.collect_ballots(admitted, message).await)

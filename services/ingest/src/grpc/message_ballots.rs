@@ -2,7 +2,10 @@
 
 use std::borrow::Cow;
 
-use contests::{BallotFault, Definition, FieldValue, ballot::BallotResult};
+use contests::{
+    BallotFault, ContestRevision, Definition, FieldValue, ballot::BallotResult,
+    definition::MAX_FIELDS,
+};
 
 use crate::proto::{self, CastRequest, value::Value as Sent};
 
@@ -11,14 +14,15 @@ use crate::proto::{self, CastRequest, value::Value as Sent};
 pub(super) struct MessageNames {
     contest: String,
     fields: Vec<String>,
+    /// Positions of the fields in a revision, so that a stream does not guess them for each message.
+    positions: Option<(ContestRevision, Vec<usize>)>,
 }
 
 impl MessageNames {
     pub(super) fn from_message(message: &CastRequest) -> Self {
-        Self {
-            contest: message.contest.clone(),
-            fields: message.fields.clone(),
-        }
+        let mut names = Self::default();
+        names.update_from(message);
+        names
     }
 
     /// Takes over the names of a stream's next message.
@@ -26,8 +30,15 @@ impl MessageNames {
         if !message.contest.is_empty() {
             self.contest.clone_from(&message.contest);
         }
-        if !message.fields.is_empty() {
-            self.fields.clone_from(&message.fields);
+        if !message.fields.is_empty() && message.fields != self.fields {
+            // One more than a contest can have, so that these still contain an unknown or a repeated one.
+            self.fields = message
+                .fields
+                .iter()
+                .take(MAX_FIELDS + 1)
+                .cloned()
+                .collect();
+            self.positions = None;
         }
     }
 
@@ -36,7 +47,13 @@ impl MessageNames {
     }
 
     /// Returns the positions of the named fields in the definition.
-    pub(super) fn find_positions(&self, definition: &Definition) -> Result<Vec<usize>, String> {
+    pub(super) fn find_positions(&mut self, definition: &Definition) -> Result<Vec<usize>, String> {
+        if let Some((revision, positions)) = &self.positions
+            && *revision == definition.revision()
+        {
+            return Ok(positions.clone());
+        }
+
         let mut positions = Vec::with_capacity(self.fields.len());
         for name in &self.fields {
             let shown: String = name.chars().take(40).collect();
@@ -48,6 +65,8 @@ impl MessageNames {
             }
             positions.push(position);
         }
+
+        self.positions = Some((definition.revision(), positions.clone()));
         Ok(positions)
     }
 }

@@ -25,10 +25,17 @@ use super::{
 use crate::{
     ballot_collector::{BallotCollector, UnconfirmedBallot},
     group_commit::BatchOutcome,
+    large_bodies::MAX_SMALL_BODY_BYTES,
     refusal::{IdRange, PartialResult, Refusal},
     service::Ingest,
     voters::Peer,
 };
+
+/// Ballots of a body that wait for the broker.
+enum AddedBallots {
+    Single(UnconfirmedBallot),
+    Array(Box<BallotCollector>),
+}
 
 impl Ingest {
     /// Answers a request that casts ballots. The head is boxed, because the future of each async function has room for
@@ -87,20 +94,47 @@ impl Ingest {
         }
 
         let body = body::read_whole_body(&head, body, &self.0.commit.backpressure).await?;
-        if body.arrived_late() {
-            // The contest may have closed while the body arrived.
+        let turn = if body.json().len() > MAX_SMALL_BODY_BYTES {
+            Some(Box::pin(self.0.large_bodies.wait_for_turn()).await)
+        } else {
+            None
+        };
+        if body.arrived_late() || turn.is_some() {
+            // The contest may have closed meanwhile.
             admitted = Box::pin(self.admit_request(&target, &head.headers, peer)).await?;
         }
         drop(head);
 
+        let added = match turn {
+            None => self.add_body(admitted, body)?,
+            Some(turn) => {
+                let ingest = self.clone();
+                Box::pin(turn.run(move || ingest.add_body(admitted, body))).await?
+            }
+        };
+
+        match added {
+            AddedBallots::Single(ballot) => wait_for_single(ballot).await,
+            AddedBallots::Array(collector) => {
+                response::respond_with_result(Box::pin(collector.wait_for_results()).await)
+            }
+        }
+    }
+
+    /// Checks the ballots of a body, and adds the valid ones to batches. These have their own copy, so the body is freed.
+    fn add_body(&self, request: AdmittedRequest, body: WholeBody) -> Result<AddedBallots, Refusal> {
         match body.json().iter().find(|b| !b.is_ascii_whitespace()) {
             None => Err(HttpError::bad_request(
                 "empty-body",
                 "expected a ballot, or an array of ballots",
             )
             .into()),
-            Some(b'[') => Box::pin(self.cast_array(admitted, body)).await,
-            Some(_) => self.cast_single(&admitted, body).await,
+            Some(b'[') => self
+                .add_array(request, body.json())
+                .map(AddedBallots::Array),
+            Some(_) => self
+                .add_single(&request, body.json())
+                .map(AddedBallots::Single),
         }
     }
 
@@ -127,96 +161,89 @@ impl Ingest {
         }
     }
 
-    async fn cast_single(
+    fn add_single(
         &self,
         request: &AdmittedRequest,
-        body: WholeBody,
-    ) -> Result<Response, Refusal> {
+        json: &[u8],
+    ) -> Result<UnconfirmedBallot, Refusal> {
         let AdmittedRequest {
             contest,
             sender,
             voter,
         } = request;
-        let UnconfirmedBallot { id, ticket } = {
-            let parsed = contest
-                .definition
-                .parse_ballot(body.json(), voter.as_deref());
-            let parsed = parsed.and_then(|ballot| {
-                contest
-                    .admit_ballot(sender, ballot)
-                    .map_err(BallotError::Invalid)
-            });
-            let ballot = parsed.map_err(|error| match error {
-                BallotError::Json(error) => Refusal::from(BodyError::from(error)),
-                BallotError::Invalid(faults) => {
-                    self.count_faults(&faults);
-                    Refusal::NoneValid(Rejected::from_faults(0, faults).collect())
-                }
-            })?;
-            self.add_single_ballot(contest, &sender.tenant, body.json().len(), ballot)?
-        };
 
-        // The batch has its own copy.
-        drop(body);
-        match ticket.wait().await {
-            BatchOutcome::Confirmed => Ok(response::respond_to_single(&id)),
-            BatchOutcome::Unknown => {
-                let ids = Some(IdRange::one(id));
-                Err(Refusal::OutcomeUnknown(PartialResult {
-                    ids,
-                    ..PartialResult::default()
-                }))
+        let parsed = contest.definition.parse_ballot(json, voter.as_deref());
+        let parsed = parsed.and_then(|ballot| {
+            contest
+                .admit_ballot(sender, ballot)
+                .map_err(BallotError::Invalid)
+        });
+        let ballot = parsed.map_err(|error| match error {
+            BallotError::Json(error) => Refusal::from(BodyError::from(error)),
+            BallotError::Invalid(faults) => {
+                self.count_faults(&faults);
+                Refusal::NoneValid(Rejected::from_faults(0, faults).collect())
             }
-            BatchOutcome::NotAccepted => Err(Refusal::NotAccepted),
-        }
+        })?;
+
+        self.add_single_ballot(contest, &sender.tenant, json.len(), ballot)
     }
 
-    async fn cast_array(
+    fn add_array(
         &self,
         request: AdmittedRequest,
-        body: WholeBody,
-    ) -> Result<Response, Refusal> {
+        json: &[u8],
+    ) -> Result<Box<BallotCollector>, Refusal> {
         let AdmittedRequest {
             contest,
             sender,
             voter,
         } = request;
-        let mut collector = BallotCollector::new(self, contest.clone(), sender);
-        // The ballots borrow the body, which is dropped before the wait below, because `collector` has copied them.
-        {
-            let ballots = contest.definition.parse_ballots(
-                body.json(),
-                voter.as_deref(),
-                MAX_ARRAY_BALLOTS,
-            )?;
-            if ballots.is_empty() {
-                return Err(HttpError::unprocessable(
-                    "empty-array",
-                    "expected at least one ballot",
-                )
-                .into());
-            }
 
-            // An array that is not UTF-8 is refused as a whole. Otherwise, of an array in Latin-1, only the ballots
-            // without accents would count, and the standings would be wrong.
-            if ballots.iter().any(Result::is_err)
-                && let Some(error) = encoding_error(body.json())
-            {
-                return Err(encoding_refusal(
-                    &error,
-                    &format!("line {}, column {}", error.line, error.column),
-                ));
-            }
-
-            for (position, ballot) in (0..).zip(ballots) {
-                match ballot {
-                    Ok(ballot) => collector.add_ballot(position, ballot),
-                    Err(faults) => collector.reject_ballot(position, faults),
-                }
-            }
+        let ballots =
+            contest
+                .definition
+                .parse_ballots(json, voter.as_deref(), MAX_ARRAY_BALLOTS)?;
+        if ballots.is_empty() {
+            return Err(
+                HttpError::unprocessable("empty-array", "expected at least one ballot").into(),
+            );
         }
 
-        drop(body);
-        response::respond_with_result(collector.wait_for_results().await)
+        // An array that is not UTF-8 is refused as a whole. Otherwise, of an array in Latin-1, only the ballots without
+        // accents would count, and the standings would be wrong.
+        if ballots.iter().any(Result::is_err)
+            && let Some(error) = encoding_error(json)
+        {
+            return Err(encoding_refusal(
+                &error,
+                &format!("line {}, column {}", error.line, error.column),
+            ));
+        }
+
+        let mut collector = Box::new(BallotCollector::new(self, contest, sender));
+        for (position, ballot) in (0..).zip(ballots) {
+            match ballot {
+                Ok(ballot) => collector.add_ballot(position, ballot),
+                Err(faults) => collector.reject_ballot(position, faults),
+            }
+        }
+        Ok(collector)
+    }
+}
+
+async fn wait_for_single(
+    UnconfirmedBallot { id, ticket }: UnconfirmedBallot,
+) -> Result<Response, Refusal> {
+    match ticket.wait().await {
+        BatchOutcome::Confirmed => Ok(response::respond_to_single(&id)),
+        BatchOutcome::Unknown => {
+            let ids = Some(IdRange::one(id));
+            Err(Refusal::OutcomeUnknown(PartialResult {
+                ids,
+                ..PartialResult::default()
+            }))
+        }
+        BatchOutcome::NotAccepted => Err(Refusal::NotAccepted),
     }
 }

@@ -77,7 +77,7 @@ enum Answers {
     #[response(status = 415, content_type = "application/problem+json")]
     Unsupported(#[to_schema] BallotProblem),
     /// No ballot is valid. If some are, they count, and `rejected` lists the problems of the others. A stream ends
-    /// once its refused ballots outnumber its valid ones by 10,000; `accepted` and `ids` describe the ballots before.
+    /// once its invalid ballots outnumber the valid ones by more than 10,000; `accepted` and `ids` describe the ballots before.
     #[response(status = 422, content_type = "application/problem+json")]
     NoneValid(#[to_schema] BallotProblem),
     /// No ballot was accepted, because the client's address has reached the contest's limit.

@@ -14,6 +14,7 @@ use bootstrap::{
 };
 use contests::{
     BallotFault,
+    api::MAX_ARRAY_BALLOTS,
     ballot::{BallotError, JsonError},
 };
 use http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -35,6 +36,9 @@ use crate::{
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// Maximum time that a stream waits for free memory before it ends.
 const FREE_MEMORY_TIMEOUT: Duration = Duration::from_secs(1);
+/// Number by which the refused ballots of a stream may outnumber its valid ones: as many as an array can have. Without a
+/// limit, a stream of tiny invalid lines would cost far more than reading it.
+const MAX_EXCESS_REJECTIONS: u64 = MAX_ARRAY_BALLOTS as u64;
 
 /// A stream that is being read.
 struct BallotStream<'a> {
@@ -49,6 +53,8 @@ struct BallotStream<'a> {
     line: IncompleteLine,
     /// Position of the next line, from 0.
     position: u32,
+    /// Number of ballots that fit the contest's fields.
+    valid_ballots: u64,
 }
 
 /// Reads a stream to its end, then responds.
@@ -86,6 +92,14 @@ fn overload_error() -> HttpError {
     HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "stream-ended", detail)
 }
 
+fn too_many_rejections(lines: u32) -> Refusal {
+    let detail = format!(
+        "the stream ends after line {lines}, because its invalid ballots outnumber the valid ones by more than \
+         {MAX_EXCESS_REJECTIONS}; correct the problems in `errors`"
+    );
+    HttpError::unprocessable("invalid-ballot", detail).into()
+}
+
 /// Waits for free memory. Returns `false` if it takes too long or confirms are overdue.
 async fn wait_for_memory(ingest: &Ingest) -> bool {
     let backpressure = &ingest.0.commit.backpressure;
@@ -119,6 +133,7 @@ impl<'a> BallotStream<'a> {
             encoding,
             line,
             position: 0,
+            valid_ballots: 0,
         }
     }
 
@@ -144,8 +159,13 @@ impl<'a> BallotStream<'a> {
             };
 
             let data = self.encoding.decode_piece(data)?;
+            let rejections = self.collector.count_rejections();
             self.cast_complete_lines(&data)?;
             self.collector.flush_segments().await;
+            if self.collector.count_rejections() > rejections {
+                // Only valid ballots make a stream wait for the broker, which lets other requests run.
+                tokio::task::yield_now().await;
+            }
 
             if self.collector.has_failed() || !wait_for_memory(self.ingest).await {
                 return Err(Refusal::NotAccepted);
@@ -210,6 +230,9 @@ impl<'a> BallotStream<'a> {
                 self.cast_line(line)?;
             }
 
+            if self.collector.count_rejections() > self.valid_ballots + MAX_EXCESS_REJECTIONS {
+                return Err(too_many_rejections(self.position));
+            }
             if self.position == u32::MAX {
                 return Err(too_large(
                     "expected at most 4,294,967,295 lines per request; send the rest in another"
@@ -255,8 +278,13 @@ impl<'a> BallotStream<'a> {
 
         let AdmittedRequest { contest, voter, .. } = &self.request;
         let contest = contest.clone();
-        let faults = match contest.definition.parse_ballot(line, voter.as_deref()) {
+        let detail = self.collector.choose_detail();
+        let faults = match contest
+            .definition
+            .parse_in_detail(line, voter.as_deref(), detail)
+        {
             Ok(ballot) => {
+                self.valid_ballots += 1;
                 self.collector.add_ballot(self.position, ballot);
                 self.position = self.position.saturating_add(1);
                 return Ok(());

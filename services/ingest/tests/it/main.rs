@@ -14,6 +14,7 @@ mod gates;
 mod generated_code;
 mod grpc;
 mod harness;
+mod limits;
 mod many;
 mod operator;
 mod outages;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error as _, SeqAccess, Visitor};
 
-use super::{Ballot, BallotFault, read::BallotReader};
+use super::{Ballot, BallotFault, FaultDetail, read::BallotReader};
 use crate::definition::Definition;
 
 /// A checked ballot, or its faults.
@@ -58,11 +58,25 @@ impl Definition {
         json: &'a [u8],
         voter: Option<&'a str>,
     ) -> Result<Ballot<'a>, BallotError> {
+        self.parse_in_detail(json, voter, FaultDetail::Full)
+    }
+
+    /// Parses like [`Definition::parse_ballot`], with this much detail about faults.
+    ///
+    /// # Errors
+    /// As for [`Definition::parse_ballot`].
+    pub fn parse_in_detail<'a>(
+        &self,
+        json: &'a [u8],
+        voter: Option<&'a str>,
+        detail: FaultDetail,
+    ) -> Result<Ballot<'a>, BallotError> {
         let not_json = |error: serde_json::Error| BallotError::Json(JsonError::new(&error));
         let mut deserializer = serde_json::Deserializer::from_slice(json);
         let ballot = BallotReader {
             definition: self,
             voter,
+            detail,
         }
         .deserialize(&mut deserializer)
         .map_err(not_json)?;
@@ -71,7 +85,7 @@ impl Definition {
     }
 
     /// Parses an object as one ballot, or an array of at most `max` ballots, in order. An element that is not JSON is a
-    /// fault of that ballot only.
+    /// fault of that ballot only. Once a response has no room for more faults, each further ballot gets only its first.
     ///
     /// # Errors
     /// If a single ballot is not JSON, if the elements of an array cannot be separated (for example, because its `]` is
@@ -94,6 +108,7 @@ impl Definition {
             element: BallotReader {
                 definition: self,
                 voter,
+                detail: FaultDetail::Full,
             },
             max,
             has_too_many: false,
@@ -120,8 +135,10 @@ impl Definition {
             return Err(BodyError::TooMany { max });
         }
         let mut ballots = Vec::with_capacity(elements.len());
+        let mut fault_count = 0;
         for &json in elements {
-            ballots.push(self.parse_ballot(json, voter).map_err(|error| match error {
+            let parsed = self.parse_in_detail(json, voter, FaultDetail::after(fault_count));
+            let ballot = parsed.map_err(|error| match error {
                 BallotError::Invalid(faults) => faults,
                 BallotError::Json(JsonError {
                     line,
@@ -131,7 +148,9 @@ impl Definition {
                     let message = format!("{message} (line {line}, column {column} of the ballot)");
                     vec![BallotFault::new("", "invalid_json", message)]
                 }
-            }));
+            });
+            fault_count += ballot.as_ref().map_or_else(Vec::len, |_| 0);
+            ballots.push(ballot);
         }
         Ok(ballots)
     }
@@ -207,10 +226,15 @@ impl<'de: 'v, 'v> Visitor<'de> for &mut ArrayReader<'_, 'v> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Self::Value, A::Error> {
         let mut ballots = Vec::new();
+        let mut fault_count = 0;
         while let Some(ballot) = seq.next_element_seed(self.element)? {
             if ballots.len() == self.max {
                 self.has_too_many = true;
                 return Err(A::Error::custom("too many"));
+            }
+            if let Err(faults) = &ballot {
+                fault_count += faults.len();
+                self.element.detail = FaultDetail::after(fault_count);
             }
             ballots.push(ballot);
         }

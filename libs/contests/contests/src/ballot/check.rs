@@ -3,8 +3,13 @@
 use super::{BallotFault, FieldValue};
 use crate::{
     decimal,
-    definition::{BallotField, CHOICE_SEPARATOR, Definition, FieldType, MAX_TEXT_LENGTH},
+    definition::{
+        BallotField, CHOICE_SEPARATOR, Definition, FieldType, MAX_TEXT_LENGTH, MAX_VALUES,
+    },
 };
+
+/// Maximum number of bytes of a character in UTF-8.
+const MAX_CHARACTER_BYTES: usize = 4;
 
 impl Definition {
     /// Returns the index in `lanes` for a ballot whose values passed the checks.
@@ -62,7 +67,7 @@ pub(super) fn check_text(field: &BallotField, text: &str) -> Result<(), BallotFa
     let mut fault = not_a_value(field, "one");
     if text
         .split([CHOICE_SEPARATOR, ','])
-        .all(|part| values.iter().any(|value| value == part.trim()))
+        .all(|part| field.choice_index().find_exact(part.trim()).is_some())
     {
         fault.message += "; for several choices in one ballot, the field needs `max_choices`";
     }
@@ -97,37 +102,55 @@ pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, Ba
     let values = field.field_type.values();
     let limit = field.max_choices.unwrap_or(1);
     check_characters(&field.name, text, 2 * MAX_TEXT_LENGTH)?;
+
     let mut chosen = Vec::new();
-    for part in text
-        .split(CHOICE_SEPARATOR)
-        .map(str::trim)
-        .filter(|part| !part.is_empty())
-    {
-        let items = || split_at_commas(part);
-        // An exact list wins over a single choice in another spelling.
-        let is_exact_list = field.find_choice(part).is_none()
-            && items().all(|item| field.find_choice(item).is_some());
-        match field.guess_choice(part).filter(|_| !is_exact_list) {
-            Some(choice) => chosen.push(Some(choice)),
-            None => chosen.extend(items().map(|item| field.guess_choice(item))),
+    let parts = text.split(CHOICE_SEPARATOR).map(str::trim);
+    for part in parts.filter(|part| !part.is_empty()) {
+        add_choices(field, part, &mut chosen).ok_or_else(|| not_a_value(field, "some"))?;
+        // Repeats are allowed, but not any number of them.
+        if chosen.len() > MAX_VALUES {
+            return Err(too_many_choices(field, limit));
         }
     }
-    let listed: Vec<&str> = values
-        .iter()
-        .map(String::as_str)
-        .filter(|value| chosen.contains(&Some(value)))
-        .collect();
-    if chosen.contains(&None) || listed.is_empty() {
+
+    chosen.sort_unstable();
+    chosen.dedup();
+    if chosen.is_empty() {
         return Err(not_a_value(field, "some"));
     }
-    if listed.len() > limit {
-        return Err(BallotFault::new(
-            &field.name,
-            "too_many_choices",
-            format!("expected at most {limit} choices"),
-        ));
+    if chosen.len() > limit {
+        return Err(too_many_choices(field, limit));
     }
+
+    let listed = chosen.iter().filter_map(|position| values.get(*position));
+    let listed: Vec<&str> = listed.map(String::as_str).collect();
     Ok(listed.join(&CHOICE_SEPARATOR.to_string()))
+}
+
+/// Adds the position of the choice that a text means, or those of its list with commas. `None` if one is unknown.
+fn add_choices(field: &BallotField, text: &str, chosen: &mut Vec<usize>) -> Option<()> {
+    let index = field.choice_index();
+    let guess = |text| index.guess(text, field.ignores_case);
+    if let Some(position) = guess(text) {
+        // An exact list wins over a single choice in another spelling.
+        let is_exact_list = text.contains(',')
+            && index.find_spelling(text).is_none()
+            && split_at_commas(text).all(|item| index.find_spelling(item).is_some());
+        if !is_exact_list {
+            chosen.push(position);
+            return Some(());
+        }
+    }
+
+    for item in split_at_commas(text).take(MAX_VALUES + 1) {
+        chosen.push(guess(item)?);
+    }
+    Some(())
+}
+
+fn too_many_choices(field: &BallotField, limit: usize) -> BallotFault {
+    let message = format!("expected at most {limit} choices");
+    BallotFault::new(&field.name, "too_many_choices", message)
 }
 
 /// Splits a list at the commas outside of brackets, which belong to a choice such as `Fish (cod, haddock)`.
@@ -162,7 +185,7 @@ fn join_values(values: &[String]) -> String {
 /// Checks that a trimmed text is not too long and has no control character.
 pub(super) fn check_characters(field: &str, text: &str, max: usize) -> Result<(), BallotFault> {
     // Most texts are short enough in bytes, which saves counting characters.
-    if text.len() > max && text.chars().count() > max {
+    if text.len() > max && (text.len() > MAX_CHARACTER_BYTES * max || text.chars().count() > max) {
         return Err(BallotFault::new(
             field,
             "too_long",

@@ -12,8 +12,12 @@ use crate::{
     spelling::{join_lines, normalized},
 };
 
-/// Length above which a text is too long for every field in every spelling: a character takes at most 16 bytes.
-const MAX_TEXT_BYTES: usize = 16 * MAX_TEXT_LENGTH;
+/// Maximum number of bytes of a character in any spelling.
+const MAX_SPELLING_BYTES: usize = 16;
+/// Length above which a text is too long for every field in every spelling.
+const MAX_TEXT_BYTES: usize = MAX_SPELLING_BYTES * MAX_TEXT_LENGTH;
+/// Maximum length of a number that is sent as a text, in bytes. Every floating-point number fits with all its zeros.
+const MAX_NUMBER_BYTES: usize = 400;
 /// 2^53: up to here a floating-point number holds every whole number exactly.
 const MAX_EXACT: f64 = 9_007_199_254_740_992.0;
 
@@ -26,6 +30,9 @@ pub(super) fn read_text<'a>(field: &BallotField, text: Cow<'a, str>) -> ValueRes
         _ if text.is_empty() => Ok(FieldValue::Missing),
         FieldType::Text { max_length, .. } => {
             fit_text(field, text, max_length).map(FieldValue::Text)
+        }
+        FieldType::Integer { .. } if text.len() > MAX_NUMBER_BYTES => {
+            Err(wrong_type(field, "a long text"))
         }
         FieldType::Integer { .. } => match field.parse_units(&text) {
             None if field.optional && decimal::is_missing_mark(&text) => Ok(FieldValue::Missing),
@@ -117,9 +124,7 @@ fn fit_text<'a>(
     max_length: usize,
 ) -> Result<Cow<'a, str>, BallotFault> {
     if field.max_choices.is_some() {
-        return join_choices(field, &text)
-            .or_else(|_| join_choices(field, &join_lines(text)))
-            .map(Cow::Owned);
+        return join_choices(field, &join_short_lines(text)).map(Cow::Owned);
     }
     let Err(fault) = check_text(field, &text) else {
         return Ok(text);
@@ -131,12 +136,22 @@ fn fit_text<'a>(
     if let Some(listed) = field.guess_choice(&line) {
         return Ok(listed.to_owned().into());
     }
-    let fitting = if line.chars().count() > max_length {
+    let may_shrink = field.is_typed() && line.len() <= MAX_SPELLING_BYTES * max_length;
+    let fitting = if may_shrink && line.chars().count() > max_length {
         normalized(&line).into_owned()
     } else {
         line.into_owned()
     };
     check_text(field, &fitting).map(|()| Cow::Owned(fitting))
+}
+
+/// Joins the lines of a text, unless it is too long for every field anyway.
+pub(super) fn join_short_lines(text: Cow<'_, str>) -> Cow<'_, str> {
+    if text.len() > MAX_TEXT_BYTES {
+        text
+    } else {
+        join_lines(text)
+    }
 }
 
 pub(super) fn trim_text(text: Cow<'_, str>) -> Cow<'_, str> {

@@ -1,6 +1,7 @@
 //! Parses one ballot straight from JSON: builds no tree, and borrows texts without escapes.
 //!
-//! A wrong value becomes a [`BallotFault`] and parsing continues; only broken JSON stops it.
+//! A wrong value becomes a [`BallotFault`] and parsing continues; only broken JSON stops it. After the last fault that is
+//! wanted, the rest of the ballot is skipped, so a ballot with any number of fields costs little more than reading it.
 
 use std::{borrow::Cow, fmt};
 
@@ -11,8 +12,9 @@ use super::{
     scalar::{ScalarReader, ScalarValue},
 };
 use crate::{
-    definition::{BallotField, Definition},
-    spelling::join_lines,
+    api::MAX_REPORTED_PROBLEMS,
+    definition::{BallotField, Definition, MAX_TITLE_LENGTH},
+    spelling::limit_spelling,
 };
 
 /// Maximum number of faults reported per ballot.
@@ -20,11 +22,32 @@ const MAX_FAULTS: usize = 16;
 /// Maximum number of characters of an unknown field's name that a fault repeats.
 const MAX_REPEATED_NAME: usize = 40;
 
+/// How much is said about an invalid ballot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FaultDetail {
+    /// Up to 16 faults, with suggestions for misspelled names.
+    Full,
+    /// Only the first fault, for a ballot that is counted but not described.
+    Brief,
+}
+
+impl FaultDetail {
+    /// Returns the detail that a ballot needs after this number of faults in its request.
+    pub fn after(faults: usize) -> Self {
+        if faults < MAX_REPORTED_PROBLEMS {
+            Self::Full
+        } else {
+            Self::Brief
+        }
+    }
+}
+
 /// Parses one ballot; `voter` applies if the ballot names none.
 #[derive(Clone, Copy)]
 pub(super) struct BallotReader<'d, 'v> {
     pub(super) definition: &'d Definition,
     pub(super) voter: Option<&'v str>,
+    pub(super) detail: FaultDetail,
 }
 
 impl<'de: 'v, 'v> DeserializeSeed<'de> for BallotReader<'_, 'v> {
@@ -43,9 +66,13 @@ impl<'de: 'v, 'v> Visitor<'de> for BallotReader<'_, 'v> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut draft = BallotDraft::new(self.definition);
+        let mut draft = BallotDraft::new(self.definition, self.detail);
         while let Some(key) = map.next_key_seed(KeyReader(self.definition))? {
             draft.read_entry(key, &mut map)?;
+            if draft.has_enough_faults() {
+                while map.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
+                return Ok(Err(draft.faults));
+            }
         }
         Ok(draft.finish(self.voter))
     }
@@ -97,10 +124,11 @@ struct BallotDraft<'d, 'v> {
     /// One bit per field that was present but invalid, so that it is not reported as missing too.
     invalid: u32,
     faults: Vec<BallotFault>,
+    detail: FaultDetail,
 }
 
 impl<'d, 'v> BallotDraft<'d, 'v> {
-    fn new(definition: &'d Definition) -> Self {
+    fn new(definition: &'d Definition, detail: FaultDetail) -> Self {
         let values = vec![FieldValue::Missing; definition.fields.len()];
         Self {
             definition,
@@ -112,6 +140,7 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
             present: 0,
             invalid: 0,
             faults: vec![],
+            detail,
         }
     }
 
@@ -132,7 +161,10 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
                     .iter()
                     .map(|field| field.name.as_str())
                     .chain(["id", "voter"]);
-                let suggestion = document::format_suggestion(&name, known);
+                let suggestion = match self.detail {
+                    FaultDetail::Full => document::format_suggestion(&name, known),
+                    FaultDetail::Brief => String::new(),
+                };
                 let message = format!("`{name}` is not a field of this contest{suggestion}");
                 self.add_fault(BallotFault::new(&name, "unknown_field", message));
                 Ok(())
@@ -184,7 +216,7 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
         self.mark_present(VOTER_BIT, "voter");
         match found {
             ScalarValue::Text(text) => {
-                let line = input::trim_text(join_lines(text));
+                let line = input::trim_text(input::join_short_lines(text));
                 match super::parse_voter(&line) {
                     Ok(name) => self.ballot.voter = name.is_some().then_some(line),
                     Err(fault) => self.add_fault(fault),
@@ -211,8 +243,15 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
         self.present |= bit;
     }
 
+    fn has_enough_faults(&self) -> bool {
+        match self.detail {
+            FaultDetail::Full => self.faults.len() >= MAX_FAULTS,
+            FaultDetail::Brief => !self.faults.is_empty(),
+        }
+    }
+
     fn add_fault(&mut self, fault: BallotFault) {
-        if self.faults.len() < MAX_FAULTS {
+        if !self.has_enough_faults() {
             self.faults.push(fault);
         }
     }
@@ -222,7 +261,7 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
         for (i, field) in definition.fields.iter().enumerate() {
             let is_missing = matches!(self.ballot.values.get(i), Some(FieldValue::Missing))
                 && self.invalid & (1 << i) == 0;
-            if is_missing && !field.optional && !field.draw {
+            if is_missing && !field.optional && !field.draw && !self.has_enough_faults() {
                 self.add_fault(check::missing_fault(&field.name));
             }
         }
@@ -267,6 +306,21 @@ enum BallotKey {
     Unknown(String),
 }
 
+/// Guesses the field of a name, unless the name is too long for every field and title.
+fn guess_short_name<'d>(definition: &'d Definition, name: &str) -> Option<&'d str> {
+    let may_be_meant = |field: &BallotField| {
+        let title_bytes = field.title.as_ref().map_or(0, String::len);
+        // A title of the greatest length may stand for a longer question.
+        title_bytes >= MAX_TITLE_LENGTH
+            || name.len() <= limit_spelling(field.name.len().max(title_bytes))
+    };
+    if definition.fields.iter().any(may_be_meant) {
+        definition.guess_name(name)
+    } else {
+        None
+    }
+}
+
 struct KeyReader<'d>(&'d Definition);
 
 impl<'de> DeserializeSeed<'de> for KeyReader<'_> {
@@ -291,7 +345,7 @@ impl Visitor<'_> for KeyReader<'_> {
             (None, "voter") => Some(BallotKey::Voter),
             (None, _) => None,
         };
-        let found = find(name).or_else(|| find(self.0.guess_name(name)?));
+        let found = find(name).or_else(|| find(guess_short_name(self.0, name)?));
         Ok(found
             .unwrap_or_else(|| BallotKey::Unknown(name.chars().take(MAX_REPEATED_NAME).collect())))
     }

@@ -1,7 +1,10 @@
 //! Listed values of a field: their earlier names, and several of them in one ballot.
 
+mod index;
+
+pub(super) use self::index::ChoiceIndex;
 use super::{BallotField, FieldType};
-use crate::spelling::{fold_accents, fold_letters, fold_typed, is_same_text, straighten_quotes};
+use crate::spelling::is_same_text;
 
 /// Separates the choices of a field with `max_choices`, in ballots and in the log.
 pub const CHOICE_SEPARATOR: char = ';';
@@ -30,48 +33,19 @@ impl BallotField {
     /// case or accents, or with `ignore_case` in spacing or quotes. Stored ballots must not be read by this rule,
     /// because a later value can change its answer.
     pub fn guess_choice(&self, text: &str) -> Option<&str> {
-        let lacks_only_accents = |name: &str| {
-            fold_letters(name).eq(fold_letters(text)) || fold_accents(name).eq(fold_letters(text))
-        };
-        let has_same_letters = |name: &str| fold_accents(name).eq(fold_accents(text));
-        let has_other_spacing = |name: &str| {
-            self.ignores_case
-                && fold_typed(&straighten_quotes(name)) == fold_typed(&straighten_quotes(text))
-        };
-        let guess =
-            || self.find_only_choice(&[&lacks_only_accents, &has_same_letters, &has_other_spacing]);
-        if self.is_typed() {
-            None
-        } else {
-            self.find_choice(text).or_else(guess)
-        }
+        let position = self.choice_index().guess(text, self.ignores_case)?;
+        self.field_type.values().get(position).map(String::as_str)
     }
 
     /// Returns the only listed value that is this number, such as `1.50` for 1.5.
     pub fn find_numeric_choice(&self, number: f64) -> Option<&str> {
-        self.find_only_choice(&[&|name| name.parse() == Ok(number)])
+        let position = self.choice_index().find_number(number)?;
+        self.field_type.values().get(position).map(String::as_str)
     }
 
-    /// Returns the value whose current or earlier name fits the first rule that any name fits. Returns `None` if
-    /// several values fit that rule, or a removed one does.
-    fn find_only_choice(&self, rules: &[&dyn Fn(&str) -> bool]) -> Option<&str> {
-        let values = self.field_type.values();
-        let current = values
-            .iter()
-            .chain(&self.removed)
-            .map(|value| (value, value));
-        let names = current.chain(self.renamed.iter().map(|(old, new)| (old, new)));
-        for fits in rules {
-            let mut found = names
-                .clone()
-                .filter(|(name, _)| fits(name))
-                .map(|(_, value)| value);
-            if let Some(first) = found.next() {
-                return (found.all(|other| other == first) && values.contains(first))
-                    .then_some(first);
-            }
-        }
-        None
+    /// Returns the index of the listed values, as they were when the definition was parsed.
+    pub(crate) fn choice_index(&self) -> &ChoiceIndex {
+        &self.typed.choices
     }
 
     fn find_new_name(&self, text: &str) -> Option<&String> {

@@ -7,7 +7,7 @@ use std::{
 
 use sha2::{Digest as _, Sha256};
 
-use super::{BallotField, Definition, FieldType};
+use super::{BallotField, Definition, FieldType, choices::ChoiceIndex};
 use crate::spelling::{fold_typed, normalized, straighten_quotes};
 
 /// Maximum number of renamed texts of such a field, and of removed ones. They must fit into a contest's file.
@@ -22,12 +22,17 @@ pub(crate) struct TypedTexts {
     current_names: HashMap<String, String>,
     /// Digests of the removed texts.
     removed: HashSet<String>,
+    /// For a field with `values`, the index of these instead.
+    pub(super) choices: ChoiceIndex,
 }
 
 impl TypedTexts {
     pub(super) fn index(field: &BallotField) -> Self {
         if !field.is_typed() {
-            return Self::default();
+            return Self {
+                choices: ChoiceIndex::new(field),
+                ..Self::default()
+            };
         }
         let names = field
             .renamed
@@ -42,6 +47,7 @@ impl TypedTexts {
                 .iter()
                 .map(|item| field.to_removed_item(item))
                 .collect(),
+            choices: ChoiceIndex::default(),
         }
     }
 

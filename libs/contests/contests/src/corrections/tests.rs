@@ -185,7 +185,7 @@ fn the_highest_and_the_lowest_of_three_or_more_scores_are_dropped_with_and_witho
         ("4", "d", "Luna", 0.0),
     ];
     let sol = [("5", "a", "Sol", 4.0), ("6", "b", "Sol", 5.0)];
-    for voters in [JURY, ""] {
+    for voters in [&JURY.replace("judges: 3", "judges: 4"), ""] {
         let contest = create_contest(", drop_extremes: true", voters);
         let table = export(
             &contest,

@@ -27,8 +27,8 @@ pub(super) fn render_jury(definition: &Definition, jury: &Jury, round: Option<Ro
                 @for judge in &jury.judges {
                     li data-key=(judge.voter) {
                         strong { bdi { (judge.name) } } " "
-                        @if judge.lacks_seat { span.busy { "has no seat" } }
-                        @else if judge.missing.is_empty() { span.good { "has scored all" } }
+                        @if judge.lacks_seat { span.busy { "(no seat)" } " " }
+                        @if judge.missing.is_empty() { span.good { "has scored all" } }
                         @else { span.busy { "has not scored " bdi { (judge.missing.join(", ")) } } }
                         @if round.is_some() {
                             " · "

@@ -147,7 +147,7 @@ impl Evening {
         self.await_text("Struck: the score of Code 4 for Luna")
             .await;
         self.browser.click("Restore").await;
-        self.await_text("Code 4 has not scored Sol").await;
+        self.await_text("Code 4 (no seat) has not scored Sol").await;
         self.browser
             .value("document.querySelector('[aria-label=\"Strike Code 4\"]').click()")
             .await;
@@ -251,8 +251,6 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
         .await;
     let forgetful = evening.browser.tab();
     evening.fill_in("Mar", "9").await;
-    let spectator = evening.open_on_new_phone(&slips[3]).await;
-    evening.score(&[("Luna", "0")]).await;
     let late = evening.open_on_new_phone(&slips[2]).await;
     evening
         .score(&[("Your name", "Carla"), ("Luna", "8"), ("Sol", "6.5")])
@@ -260,11 +258,21 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     evening.browser.assert_fits().await;
     save_pictures(&mut evening.browser, PHONE, "evening-sheet").await;
     evening.leave_unsaved().await;
+
+    // A spectator has found the spare code.
+    let spectator = evening.open_on_new_phone(&slips[3]).await;
+    evening.await_text("All seats of this jury are taken").await;
+    evening.fill_in("Luna", "0").await;
+    evening.browser.click("Save scores").await;
+    evening.await_text("Still to score: 2").await;
     evening.assert_no_leader().await;
 
     evening.open_on_laptop(JURY).await;
     evening
         .await_text("Carla (code 3) has not scored Mar")
+        .await;
+    evening
+        .await_text("the scores of Code 4 do not count")
         .await;
     evening.strike_spectator().await;
     save_pictures(&mut evening.browser, LAPTOP, "evening-jury").await;

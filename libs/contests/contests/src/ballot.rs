@@ -8,6 +8,7 @@ use uuid::Uuid;
 
 mod body;
 mod check;
+mod choices;
 mod draw;
 mod input;
 #[cfg(test)]
@@ -19,8 +20,8 @@ mod tests;
 mod values;
 
 pub use body::{BallotError, BallotResult, BodyError, JsonError};
-pub use check::split_at_commas;
 pub(crate) use check::{find_value_fault, missing_fault};
+pub use choices::split_at_commas;
 pub use read::FaultDetail;
 
 pub use crate::spelling::MAX_VOTER_LENGTH;

@@ -1,11 +1,9 @@
 //! Checks values against a contest's fields.
 
-use super::{BallotFault, FieldValue};
+use super::{BallotFault, FieldValue, choices::join_choices};
 use crate::{
     decimal,
-    definition::{
-        BallotField, CHOICE_SEPARATOR, Definition, FieldType, MAX_TEXT_LENGTH, MAX_VALUES,
-    },
+    definition::{BallotField, CHOICE_SEPARATOR, Definition, FieldType},
 };
 
 /// Maximum number of bytes of a character in UTF-8.
@@ -95,76 +93,6 @@ pub(super) fn wrong_type(field: &BallotField, found: &str) -> BallotFault {
         "wrong_type",
         format!("expected {expected}, found {found}"),
     )
-}
-
-/// Returns the choices in a text in the order of the field, each once. Forms separate them by semicolons or commas.
-pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, BallotFault> {
-    let values = field.field_type.values();
-    let limit = field.max_choices.unwrap_or(1);
-    check_characters(&field.name, text, 2 * MAX_TEXT_LENGTH)?;
-
-    let mut chosen = Vec::new();
-    let parts = text.split(CHOICE_SEPARATOR).map(str::trim);
-    for part in parts.filter(|part| !part.is_empty()) {
-        add_choices(field, part, &mut chosen).ok_or_else(|| not_a_value(field, "some"))?;
-        // Repeats are allowed, but not any number of them.
-        if chosen.len() > MAX_VALUES {
-            return Err(too_many_choices(field, limit));
-        }
-    }
-
-    chosen.sort_unstable();
-    chosen.dedup();
-    if chosen.is_empty() {
-        return Err(not_a_value(field, "some"));
-    }
-    if chosen.len() > limit {
-        return Err(too_many_choices(field, limit));
-    }
-
-    let listed = chosen.iter().filter_map(|position| values.get(*position));
-    let listed: Vec<&str> = listed.map(String::as_str).collect();
-    Ok(listed.join(&CHOICE_SEPARATOR.to_string()))
-}
-
-/// Adds the position of the choice that a text means, or those of its list with commas. `None` if one is unknown.
-fn add_choices(field: &BallotField, text: &str, chosen: &mut Vec<usize>) -> Option<()> {
-    let index = field.choice_index();
-    let guess = |text| index.guess(text, field.ignores_case);
-    if let Some(position) = guess(text) {
-        // An exact list wins over a single choice in another spelling.
-        let is_exact_list = text.contains(',')
-            && index.find_spelling(text).is_none()
-            && split_at_commas(text).all(|item| index.find_spelling(item).is_some());
-        if !is_exact_list {
-            chosen.push(position);
-            return Some(());
-        }
-    }
-
-    for item in split_at_commas(text).take(MAX_VALUES + 1) {
-        chosen.push(guess(item)?);
-    }
-    Some(())
-}
-
-fn too_many_choices(field: &BallotField, limit: usize) -> BallotFault {
-    let message = format!("expected at most {limit} choices");
-    BallotFault::new(&field.name, "too_many_choices", message)
-}
-
-/// Splits a list at the commas outside of brackets, which belong to a choice such as `Fish (cod, haddock)`.
-pub fn split_at_commas(list: &str) -> impl Iterator<Item = &str> {
-    let mut depth = 0_usize;
-    let separates = move |character| {
-        match character {
-            '(' => depth += 1,
-            ')' => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        character == ',' && depth == 0
-    };
-    list.split(separates).map(str::trim)
 }
 
 /// Lists the first ten values, so that the message stays short.

@@ -4,7 +4,8 @@ use std::borrow::Cow;
 
 use super::{
     BallotFault, FieldValue,
-    check::{check_integer, check_text, join_choices, not_a_value, wrong_type},
+    check::{check_integer, check_text, not_a_value, wrong_type},
+    choices::join_choices,
 };
 use crate::{
     decimal,
@@ -136,7 +137,7 @@ fn fit_text<'a>(
     if let Some(listed) = field.guess_choice(&line) {
         return Ok(listed.to_owned().into());
     }
-    let may_shrink = field.is_typed() && line.len() <= MAX_SPELLING_BYTES * max_length;
+    let may_shrink = line.len() <= MAX_SPELLING_BYTES * max_length;
     let fitting = if may_shrink && line.chars().count() > max_length {
         normalized(&line).into_owned()
     } else {

@@ -377,7 +377,7 @@ fn an_exact_list_wins_over_a_choice_in_another_spelling() {
         ("ROCK, POP", "Rock, pop"),
     ] {
         assert_eq!(
-            super::check::join_choices(&contest.fields[3], sent)
+            super::choices::join_choices(&contest.fields[3], sent)
                 .ok()
                 .as_deref(),
             Some(expected)

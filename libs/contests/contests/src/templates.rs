@@ -64,6 +64,9 @@ pub struct TemplateAnswers {
     /// For `judges` and `stars`: true to leave out the highest and the lowest score of each choice.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub drop_extremes: bool,
+    /// Further tenants that may read the contest. By default, those that an existing contest has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub readers: Vec<String>,
     /// True for the contest that the same answers made before 0.6.0: without `ignore_case` and a distribution of stars.
     #[serde(skip)]
     pub is_first_edition: bool,
@@ -122,6 +125,9 @@ impl TemplateAnswers {
         self.is_first_edition = choice.is_some_and(|field| !field.ignores_case)
             && self.template != Template::OpenAnswer;
         self.jury = self.jury.or(was_secret_rating.then_some(false));
+        if self.readers.is_empty() {
+            self.readers.clone_from(&existing.readers);
+        }
         if existing.voters.is_jury && self.has_jury() {
             self.voters = self
                 .voters
@@ -215,6 +221,9 @@ impl TemplateAnswers {
             json!(self.choose_proof()),
             json!(self.standings)
         ));
+        if !self.readers.is_empty() {
+            lines.push(format!("access: {{readers: {}}}", json!(self.readers)));
+        }
         lines.join("\n") + "\n"
     }
 }

@@ -157,9 +157,10 @@ pub async fn cast_first(
 fn request_failure(error: Error, contest: &str) -> Failure {
     let status = error.status();
     let is_temporary = error.is_temporary();
+    let is_full = error.has_code("round-full");
     let failure = cast_failure(error);
     match status {
-        Some(409) => failure.hint(format_args!(
+        Some(409) if !is_full => failure.hint(format_args!(
             "open it (`{{marea}} contest open {contest}`), then run the same command again: it continues where it stopped"
         )),
         _ if is_temporary => failure.hint("run the same command again: it continues where it stopped"),

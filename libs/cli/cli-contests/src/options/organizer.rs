@@ -45,6 +45,9 @@ pub struct CreateContestOptions {
     /// Leave out the highest and the lowest score of each choice that has three or more.
     #[arg(long)]
     drop_extremes: bool,
+    /// Another tenant that may read the contest, such as Grafana's; may be repeated.
+    #[arg(long = "reader", value_name = "TENANT")]
+    readers: Vec<String>,
     /// Check everything and print the contest's file, but create nothing.
     #[arg(long)]
     pub dry_run: bool,
@@ -63,6 +66,7 @@ impl CreateContestOptions {
             },
             title: self.title.clone(),
             choices: self.choices.clone(),
+            readers: self.readers.clone(),
             max_choices: self.max_choices,
             voters: self.voters.map(|voters| match voters {
                 VoterProofName::Device => VoterProof::Device,

@@ -5,7 +5,7 @@ use std::{borrow::Cow, fmt};
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-use crate::definition::CHOICE_SEPARATOR;
+use crate::definition::{CHOICE_SEPARATOR, MAX_VALUES};
 
 /// JSON value, reduced to the types that a field can hold.
 pub(super) enum ScalarValue<'v> {
@@ -98,28 +98,38 @@ impl<'de> Visitor<'de> for ScalarReader {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<ScalarValue<'de>, A::Error> {
-        let mut joined = Some(String::new());
+        let mut joined = String::new();
+        let mut items = 0;
         // Raw, so that the depth of nested lists has no limit.
-        while let Some(element) = seq.next_element::<&RawValue>()? {
-            let digits = || {
-                element
-                    .get()
-                    .parse::<i64>()
-                    .ok()
-                    .map(|number| number.to_string())
+        while let Some(item) = seq.next_element::<&RawValue>()? {
+            items += 1;
+            let refusal = if items > MAX_VALUES {
+                "a list of more than 256 items"
+            } else if let Some(text) = read_item(item.get()) {
+                joined.push_str(&text);
+                joined.push(CHOICE_SEPARATOR);
+                continue;
+            } else {
+                "a list"
             };
-            let text = serde_json::from_str::<String>(element.get())
-                .ok()
-                .or_else(digits);
-            joined = joined
-                .zip(text)
-                .map(|(joined, text)| joined + &text + CHOICE_SEPARATOR.encode_utf8(&mut [0; 4]));
+
+            while seq.next_element::<IgnoredAny>()?.is_some() {}
+            return Ok(ScalarValue::Other(refusal));
         }
-        Ok(joined.map_or(ScalarValue::Other("a list"), ScalarValue::Texts))
+        Ok(ScalarValue::Texts(joined))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<ScalarValue<'de>, A::Error> {
         while map.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
         Ok(ScalarValue::Other("an object"))
+    }
+}
+
+/// Returns an item of a list if it is a text or a whole number.
+fn read_item(json: &str) -> Option<String> {
+    if json.starts_with('"') {
+        serde_json::from_str(json).ok()
+    } else {
+        Some(json.parse::<i64>().ok()?.to_string())
     }
 }

@@ -124,3 +124,18 @@ fn a_new_jury_has_codes_and_a_stored_one_keeps_its_devices() {
     jury.keep_rules_of(&stored);
     assert_eq!(jury.to_definition("songs").unwrap(), stored);
 }
+
+#[test]
+fn readers_stay_when_the_answers_are_sent_again_without_them() {
+    let plain = answers(Template::OneChoice, &["Luna"]);
+    let shared = TemplateAnswers {
+        readers: vec!["grafana".to_owned()],
+        ..plain.clone()
+    };
+    let existing = shared.to_definition("t").unwrap();
+    assert_eq!(existing.readers, ["grafana"]);
+
+    let mut again = plain;
+    again.keep_rules_of(&existing);
+    assert_eq!(again.to_definition("t").unwrap(), existing);
+}

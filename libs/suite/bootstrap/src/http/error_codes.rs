@@ -242,6 +242,11 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     ),
     code(
         409,
+        "round-full",
+        "A round with corrections has reached its limit of ballots or strikes. Those that were accepted count.",
+    ),
+    code(
+        409,
         "tenant-in-use",
         "The tenant still has tasks. Delete them first.",
     ),
@@ -314,7 +319,7 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     code(
         422,
         "invalid-ballot",
-        "No ballot was accepted. `errors` gives the reason for each.",
+        "No ballot is valid, or a stream has ended because too many are invalid. `errors` gives the reasons.",
     ),
     code(
         422,

@@ -181,6 +181,7 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
         drop_extremes,
         reveal: None,
         jury: None,
+        readers: vec![],
         is_first_edition: false,
     };
     match answers.to_definition(&name) {

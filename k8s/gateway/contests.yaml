@@ -13,7 +13,7 @@ spec:
         - path: {type: PathPrefix, value: /vote}
         - path: {type: PathPrefix, value: /contest-files}
         - method: POST
-          path: {type: RegularExpression, value: "/contests/[^/]+/(ballots|strikes)/*"}
+          path: {type: RegularExpression, value: "/contests/[^/]+/(ballots|strikes|unread)/*"}
         - method: PUT
           path: {type: RegularExpression, value: "/contests/[^/]+(/gate|/round)?/*"}
         - method: DELETE

@@ -14,7 +14,15 @@ mod round;
 mod routes;
 mod stream;
 mod strike;
+mod unread;
 
 pub use audience::audience_routes;
 pub use cors::answer_preflight;
-pub use routes::routes;
+use utoipa_axum::router::OpenApiRouter;
+
+use crate::service::Ingest;
+
+/// Returns the documented routes.
+pub fn routes(ingest: &Ingest) -> OpenApiRouter {
+    routes::routes(ingest).merge(unread::routes(ingest))
+}

@@ -378,7 +378,9 @@ impl Auditor {
         }
 
         let close = ContestClose::find(&self.definitions, definition, gate, Timestamp::now()).await;
+        let unread = self.definitions.read_unread(definition, gate).await;
         close.is_some_and(|close| self.find_final_batches(&log_name, close).is_some())
+            && unread.is_ok_and(|unread| !unread.need_decision())
     }
 
     /// Takes from the catalog that a resting contest is final, unless this process has its own findings.
@@ -419,7 +421,7 @@ impl Auditor {
         *self.contest_audits(contest).final_ledger.lock() = Some(FinalLedger { close, batches });
     }
 
-    /// Takes back that the contest is final, because a ranking is still counting.
+    /// Takes back that the contest is final, because a ranking is still counting or records are unread.
     pub(crate) fn forget_final(&self, contest: &str) {
         *self.contest_audits(contest).final_ledger.lock() = None;
     }

@@ -15,8 +15,10 @@ use contests::{
     edition::parse_stored_name,
     round::{parse_log_name, strip_round},
     standings::Counts,
+    unread::{UnreadCounts, UnreadRecords},
 };
 use futures::future::OptionFuture;
+use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
@@ -105,6 +107,12 @@ impl<T> Cached<T> {
     }
 }
 
+/// Reports of unread records, which are valid as long as the changes of their contest.
+struct CachedUnread {
+    changes: Arc<ContestChanges>,
+    counts: UnreadCounts,
+}
+
 /// A [`blobs::Error::Corrupt`], and the time at which it occurred.
 struct UnreadableRecord {
     read_at: Instant,
@@ -122,6 +130,8 @@ pub struct DefinitionCache {
     /// Locked while a contest is read.
     reads: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
     changes: Mutex<HashMap<String, Cached<Arc<ContestChanges>>>>,
+    /// Reports of unread records by log name.
+    unread: Mutex<HashMap<String, CachedUnread>>,
     /// Stored names of contests that existed when the catalog was read.
     with_known_owner: Mutex<HashSet<String>>,
 }
@@ -136,6 +146,7 @@ impl DefinitionCache {
             current: Mutex::default(),
             reads: Mutex::default(),
             changes: Mutex::default(),
+            unread: Mutex::default(),
             with_known_owner: Mutex::default(),
         }
     }
@@ -323,6 +334,43 @@ impl DefinitionCache {
         Ok(changes)
     }
 
+    /// Returns the unread records of the gate's round if it is closed, at most 1 s out of date.
+    pub(crate) async fn read_unread(
+        &self,
+        definition: &Definition,
+        gate: &Gate,
+    ) -> Result<UnreadRecords, blobs::Error> {
+        let (name, now) = (&definition.name, Timestamp::now());
+        if gate.closed_since(&definition.open, now).is_none() {
+            return Ok(UnreadRecords::default());
+        }
+        let changes = self.read_changes(name, gate.edition).await?;
+        if !changes.has_unread {
+            return Ok(UnreadRecords::default());
+        }
+
+        let close = gate.find_close(gate.round, &definition.open, now);
+        let log_name = gate.name_log(name);
+        if let Some(cached) = self.unread.lock().get(&log_name)
+            && Arc::ptr_eq(&cached.changes, &changes)
+        {
+            return Ok(cached.counts.sum_for_close(close));
+        }
+
+        let records = self.records.in_edition(gate.edition);
+        let counts = records.read_unread(name, gate.round).await?;
+        let unread = counts.sum_for_close(close);
+        self.unread
+            .lock()
+            .insert(log_name, CachedUnread { changes, counts });
+        Ok(unread)
+    }
+
+    /// Makes the next call read the changes and the unread records of a contest again.
+    pub(crate) fn forget_changes(&self, contest: &str, edition: Edition) {
+        self.changes.lock().remove(&edition.qualify(contest));
+    }
+
     /// Returns the contest in the round of a log name.
     pub(crate) async fn read_round(
         &self,
@@ -341,6 +389,7 @@ impl DefinitionCache {
     pub(crate) fn retain_contests(&self, keep: &dyn Fn(&str) -> bool) {
         self.revisions.lock().retain(|(name, _), _| keep(name));
         self.changes.lock().retain(|name, _| keep(name));
+        self.unread.lock().retain(|name, _| keep(name));
         self.with_known_owner.lock().retain(|name| keep(name));
         let mut current = self.current.lock();
         current.retain(|_, cached| keep(&cached.value.log_name()));

@@ -9,6 +9,7 @@ use contests::{
     Definition, Gate, Standings,
     catch_up::Coverage,
     standings::{StandingsFilter, StandingsHistory, StandingsStatus},
+    unread::UnreadRecords,
 };
 use jiff::Timestamp;
 use task_records::ContestEnd;
@@ -111,7 +112,7 @@ impl StandingsReader {
         let batches = sum.counts.totals.batches;
 
         let now = Timestamp::now();
-        let close = ContestClose::find(&self.definitions, &definition, gate, now).await;
+        let (close, unread) = self.find_close(&contest, now).await;
         if let Some(close) = close {
             self.auditor.recall_rest(&log_name, close);
         }
@@ -129,6 +130,10 @@ impl StandingsReader {
         };
 
         let audit = self.auditor.find_latest_audit(&log_name);
+        let (lost, unaccepted) = audit.map_or((0, 0), |latest| {
+            (latest.audit.lost, latest.audit.count_unaccepted_loss())
+        });
+        let lost = lost + unread.records;
         let settled = finality != Finality::Provisional;
         let is_final = finality == Finality::Final;
         if is_final && let Some(close) = close {
@@ -145,8 +150,8 @@ impl StandingsReader {
         let status = StandingsStatus {
             state: gate.state_at(&definition.open, now),
             settled,
-            lost: audit.as_ref().map_or(0, |latest| latest.audit.lost),
-            loss_accepted: audit.is_some_and(|latest| latest.audit.loss_accepted),
+            lost,
+            loss_accepted: lost > 0 && unaccepted == 0 && !unread.need_decision(),
             version: batches,
             round: gate.round,
             revealed_from: gate.revealed_from,
@@ -163,6 +168,30 @@ impl StandingsReader {
             took: sum.took,
             history: None,
         })
+    }
+
+    /// Returns the close after which the standings can become final, if there is one, and the unread records.
+    async fn find_close(
+        &self,
+        contest: &CurrentContest,
+        now: Timestamp,
+    ) -> (Option<ContestClose>, UnreadRecords) {
+        let CurrentContest { definition, gate } = contest;
+        let Some(close) = ContestClose::find(&self.definitions, definition, gate, now).await else {
+            return (None, UnreadRecords::default());
+        };
+
+        match self.definitions.read_unread(definition, gate).await {
+            Ok(unread) if unread.need_decision() => {
+                self.auditor.forget_final(&contest.log_name());
+                (None, unread)
+            }
+            Ok(unread) => (Some(close), unread),
+            Err(error) => {
+                tracing::debug!(%error, contest = definition.name, "could not read the unread records");
+                (None, UnreadRecords::default())
+            }
+        }
     }
 
     fn is_known_final(&self, contest: &str, batches: u64, close: Option<ContestClose>) -> bool {

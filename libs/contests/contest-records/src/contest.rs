@@ -1,6 +1,9 @@
 //! Stores contests: a definition per revision, the current revision, the gate, and the withdrawal after the contest's
 //! file was removed.
 
+mod added_choices;
+mod unread;
+
 use std::collections::HashSet;
 
 use blobs::Error;
@@ -8,6 +11,7 @@ use bytes::Bytes;
 use contests::{ContestRevision, Definition, Gate, NumberedGate, definition::BallotField};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
 use crate::ContestRecords;
 
@@ -37,6 +41,8 @@ pub struct ContestChanges {
     pub revisions: Vec<ContestRevision>,
     /// True if closed rounds may change, so that their rankings include the ballots of versions before 0.7.0.
     pub allows_recount: bool,
+    /// True if unread records were reported in any round.
+    pub has_unread: bool,
 }
 
 /// Progress of a reveal.
@@ -286,12 +292,14 @@ impl ContestRecords {
             .map(|(_, modified)| modified)
             .max();
         let allows_recount = parts().any(|(part, _)| part == RECOUNT);
+        let has_unread = parts().any(|(part, _)| part.starts_with(unread::UNREAD));
         let redefined = if revisions.len() > 1 { current } else { None };
         Ok(ContestChanges {
             redefined,
             commanded,
             revisions,
             allows_recount,
+            has_unread,
         })
     }
 
@@ -477,4 +485,9 @@ impl ContestRecords {
     fn gate_key(&self, name: &str, number: u32) -> Result<String, Error> {
         self.key(name, &format!("{GATE_CHANGES}{number:06}"))
     }
+}
+
+/// Returns a part of a key that stands for any texts.
+fn digest_key(texts: &[&str]) -> String {
+    hex::encode(&Sha256::digest(texts.join("\0"))[..16])
 }

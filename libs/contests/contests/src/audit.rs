@@ -95,6 +95,13 @@ pub struct Audit {
     /// True if an organizer has accepted this number of lost ballots; absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub loss_accepted: bool,
+    /// Records of Kafka that were unread at the close, or deleted unread; absent if there are none, or the round is not
+    /// closed. They were never accepted.
+    #[serde(default, skip_serializing_if = "crate::api::is_zero")]
+    pub unread: u64,
+    /// True if an organizer has accepted the loss of these records; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unread_accepted: bool,
     /// Ballots of batches that were not confirmed before their producer died. They were never answered with 202.
     pub abandoned: u64,
     /// True if nothing is in flight, and nothing is lost without an organizer's consent. `accepted` then covers every
@@ -198,10 +205,17 @@ impl Audit {
             },
             lost,
             loss_accepted,
+            unread: 0,
+            unread_accepted: false,
             abandoned: sum(|p| p.abandoned),
             settled: context.complete && producers.iter().all(|producer| producer.settled),
             producers,
         }
+    }
+
+    /// Returns true if lost ballots or unread records keep the standings from becoming final.
+    pub fn needs_decision(&self) -> bool {
+        self.count_unaccepted_loss() > 0 || (self.unread > 0 && !self.unread_accepted)
     }
 
     /// Returns the lost ballots that no organizer has accepted.

@@ -128,7 +128,7 @@ impl Definition {
     }
 
     /// Returns true if the limit per voter may refuse a ballot that an earlier revision has counted.
-    fn has_stricter_limit(&self, earlier: &Self) -> bool {
+    pub(crate) fn has_stricter_limit(&self, earlier: &Self) -> bool {
         match (self.voters.max_ballots, earlier.voters.max_ballots) {
             (Some(now), Some(before)) => now < before || self.voters.every != earlier.voters.every,
             (Some(_), None) => true,
@@ -167,18 +167,6 @@ impl Definition {
                 from_log.join(", ")
             );
             warnings.push(warn("tallies", message));
-        }
-        if self.has_stricter_limit(earlier) {
-            let message = "earlier ballots are left out of the new limit per voter: they count as they did before. To \
-                           start again under this limit, clear the votes";
-            warnings.push(warn("voters.max_ballots", message.to_owned()));
-        }
-        for name in earlier.hidden.iter().filter(|name| !self.is_hidden(name)) {
-            if name == "voter" || self.shows_field(name) {
-                let message =
-                    format!("the public log now also shows the `{name}` of earlier ballots");
-                warnings.push(document::Problem::warning("no_longer_hidden", message).at("hidden"));
-            }
         }
         warnings
     }

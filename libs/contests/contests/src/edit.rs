@@ -1,6 +1,10 @@
 //! Changes that organizers make without a file: rename, add and remove choices and typed texts, and copy a contest.
 
+mod kept;
+mod refusals;
+
 use document::Problem;
+pub use kept::Choice;
 
 use crate::{
     definition::{
@@ -132,61 +136,6 @@ impl Definition {
                 .retain(|item| !names.iter().any(|name| before.hides_text(item, name)));
             Ok(())
         })
-    }
-
-    /// Returns this contest with the renames and the removed typed texts of an earlier revision; `None` if it lacks
-    /// none. Otherwise, applying the original file again would bring an insult back.
-    ///
-    /// # Errors
-    /// If the result is no valid contest.
-    pub fn keep_edited_texts(&self, earlier: &Self) -> Result<Option<Self>, Vec<Problem>> {
-        let mut changed = self.clone();
-        let mut has_kept = false;
-        for field in &mut changed.fields {
-            let Some(before) = earlier
-                .fields
-                .iter()
-                .find(|before| before.name == field.name)
-            else {
-                continue;
-            };
-            has_kept |= match (field.is_typed(), before.is_typed()) {
-                (true, true) => field.keep_edits_of(before),
-                (false, false) => field.keep_renames_of(before),
-                _ => false,
-            };
-        }
-        has_kept.then(|| changed.reparse()).transpose()
-    }
-
-    /// Returns a warning for each listed choice that an earlier revision had removed.
-    pub fn warn_about_restored_choices(&self, earlier: &Self) -> Vec<Problem> {
-        let mut warnings = Vec::new();
-        for field in &self.fields {
-            let Some(before) = earlier
-                .fields
-                .iter()
-                .find(|before| before.name == field.name)
-            else {
-                continue;
-            };
-            for value in field
-                .field_type
-                .values()
-                .iter()
-                .filter(|value| before.is_removed(value))
-            {
-                let message = format!(
-                    "this brings back the removed choice `{value}`, with its ballots; to keep it out, move it from \
-                     `values` to `removed`"
-                );
-                warnings.push(
-                    Problem::warning("choice_restored", message)
-                        .at(format!("fields.{}", field.name)),
-                );
-            }
-        }
-        warnings
     }
 
     /// Changes a field without `values`. `edit` gets the field as it was, and the one to change.

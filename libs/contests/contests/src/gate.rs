@@ -4,13 +4,15 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Edition, Round, definition::OpenPeriod};
+use crate::{Edition, Round, definition::OpenPeriod, unread::RoundEnd};
 
 #[cfg(test)]
 mod tests;
 
 /// Maximum number of commands that a gate keeps: the current one and future ones.
 const MAX_STEPS: usize = 16;
+/// Maximum number of ended rounds whose times a gate keeps. Each change of a gate stores all of them.
+const MAX_ENDED_ROUNDS: usize = 16;
 /// Time until a contest opens if it waits for its organizer: a century. A closed contest would announce a result,
 /// whereas one with a planned opening is upcoming. The next command replaces the plan.
 pub const POSTPONEMENT: SignedDuration = SignedDuration::from_hours(100 * 365 * 24);
@@ -64,6 +66,9 @@ pub struct Gate {
     /// Round that accepts the ballots; absent for the first.
     #[serde(default, skip_serializing_if = "Round::is_first")]
     pub round: Round,
+    /// Ends of the last 16 rounds, oldest first; absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ended_rounds: Vec<RoundEnd>,
     /// Number of contests that have had this name, including deleted ones; absent for the first.
     #[serde(default, skip_serializing_if = "Edition::is_first")]
     pub edition: Edition,
@@ -124,6 +129,15 @@ impl Gate {
 
     /// Starts a round. A closed contest then waits for its organizer.
     pub fn start_round(&mut self, round: Round, period: &OpenPeriod, now: Timestamp) {
+        self.ended_rounds.push(RoundEnd {
+            round: self.round,
+            closed: self.find_close(self.round, period, now).unwrap_or(now),
+            cleared: now,
+        });
+        if self.ended_rounds.len() > MAX_ENDED_ROUNDS {
+            self.ended_rounds.remove(0);
+        }
+
         self.round = round;
         if self.state_at(period, now) == ContestState::Closed {
             self.steps = vec![
@@ -150,6 +164,7 @@ impl Gate {
         Some(Self {
             steps,
             round,
+            ended_rounds: self.ended_rounds,
             edition: self.edition,
             ..Self::default()
         })

@@ -33,11 +33,13 @@ pub mod spelling;
 pub mod standings;
 pub mod strike;
 pub mod templates;
+pub mod unread;
 
 pub use audit::Audit;
 pub use ballot::{Ballot, BallotFault, BallotId, FieldValue};
 pub use batch::Batch;
 pub use definition::{ContestKind, ContestRevision, Definition};
+pub use edit::Choice;
 pub use edition::Edition;
 pub use gate::{Gate, NumberedGate};
 pub use ledger::{BallotVerdict, Increment, LedgerEntry};

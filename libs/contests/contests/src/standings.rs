@@ -92,8 +92,8 @@ pub struct Standings {
     pub r#final: bool,
     /// True if every ballot that was accepted until a few seconds ago is included.
     pub settled: bool,
-    /// Accepted ballots that are lost, and so not included; absent if there are none. The standings are neither settled
-    /// nor final until an organizer accepts the loss.
+    /// Ballots that are not included: `lost` plus `unread` of the audit; absent if there are none. The standings are not
+    /// final until an organizer accepts the loss.
     #[serde(default, skip_serializing_if = "crate::api::is_zero")]
     pub lost: u64,
     /// True if an organizer has accepted that loss; absent otherwise.

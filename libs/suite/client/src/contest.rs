@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use contests::{
-    Audit, ContestKind, Definition, Gate, Round, Standings,
+    Audit, ContestKind, ContestRevision, Definition, Gate, Round, Standings,
     api::{ContestFiles, GateCommand, LossCommand, RevealCommand, RoundCommand, SharedAddress},
     definition::FieldType,
     file_casts::FileCast,
@@ -11,6 +11,7 @@ use contests::{
     jury::Jury,
     standings::{Reveal, StandingsWithHistory},
     templates::TemplateAnswers,
+    unread::{ROUND_HEADER, RoundStatus, UnreadCommand},
 };
 use jiff::Timestamp;
 use reqwest::{Method, header};
@@ -181,17 +182,7 @@ impl Client {
                 Ok(changed) => changed,
                 Err(refusal) => return Ok(Err(refusal)),
             };
-            let stored = self.request_json(
-                Method::PUT,
-                self.build_url(&["contests", name], &[])?,
-                |request| {
-                    let request =
-                        request.header(header::IF_MATCH, format!("\"{}\"", current.revision()));
-                    request
-                        .header(header::CONTENT_TYPE, "application/yaml")
-                        .body(changed.canonical_json().to_owned())
-                },
-            );
+            let stored = self.replace_contest(&changed, current.revision());
             attempts += 1;
             match stored.await {
                 Err(error) if error.has_code("contest-edited") && attempts < EDIT_ATTEMPTS => {
@@ -200,6 +191,23 @@ impl Client {
                 stored => return stored.map(Ok),
             }
         }
+    }
+
+    /// Stores an edit of the contest's definition as it is. Fails with `contest-edited` unless the contest still has
+    /// the revision that the edit is based on.
+    pub async fn replace_contest(
+        &self,
+        edited: &Definition,
+        based_on: ContestRevision,
+    ) -> Result<StoredContest, Error> {
+        let url = self.build_url(&["contests", &edited.name], &[])?;
+        self.request_json(Method::PUT, url, |request| {
+            request
+                .header(header::IF_MATCH, format!("\"{based_on}\""))
+                .header(header::CONTENT_TYPE, "application/yaml")
+                .body(edited.canonical_json().to_owned())
+        })
+        .await
     }
 
     /// Withdraws a contest that was created through the API. Its ballots and standings stay.
@@ -262,6 +270,34 @@ impl Client {
         self.send(&Method::PUT, &url, |request| request.json(cast))
             .await
             .map(drop)
+    }
+
+    /// Casts ballots like [`Client::cast`], but fails with `wrong-round` unless the current round has this
+    /// [label](RoundStatus::label).
+    pub async fn cast_in_round(
+        &self,
+        contest: &str,
+        round: &str,
+        ballots: Vec<u8>,
+    ) -> Result<CastAnswer, Error> {
+        let url = self.build_url(&["contests", contest, "ballots"], &[])?;
+        self.request_json(Method::POST, url, |r| {
+            r.header(header::CONTENT_TYPE, "application/json")
+                .header(ROUND_HEADER, round)
+                .body(ballots.clone())
+        })
+        .await
+    }
+
+    /// Reports unread records, if the command has any, and returns the times of the rounds.
+    pub async fn report_unread(
+        &self,
+        contest: &str,
+        command: &UnreadCommand,
+    ) -> Result<RoundStatus, Error> {
+        let url = self.build_url(&["contests", contest, "unread"], &[])?;
+        self.request_json(Method::POST, url, |r| r.json(command))
+            .await
     }
 
     /// Checks that the service that takes ballots answers. Casts none, because the path accepts ballots only by POST.

@@ -60,10 +60,29 @@ pub fn audit_live(audit: &Audit, waiting: Option<u64>, number: usize, now: Times
             }
         }
         (super::standings::render_loss(&audit.contest, audit.lost, audit.loss_accepted))
+        @if audit.unread > 0 { (render_unread(audit)) }
         (render_totals(audit, waiting))
         h2 #producers { "Producers" }
         p.hint { "A producer is one ingest process. It numbers its batches, so that missing ones are noticed." }
         (render_producers(audit, number, now))
+    }
+}
+
+fn render_unread(audit: &Audit) -> Html {
+    let unread = document::amounts::format_phrase(
+        audit.unread,
+        "record of Kafka was",
+        "records of Kafka were",
+    );
+    html! {
+        @if audit.unread_accepted {
+            p #unread .reason.busy data-key="unread-accepted" { (unread) " unread at the close. An organizer has accepted the loss." }
+        } @else {
+            p #unread .reason.bad role="alert" data-key="unread" {
+                (unread) " unread at the close, so the standings cannot become final. Open the round again until they are read, or run "
+                code { "marea contest accept-loss " (audit.contest) } "."
+            }
+        }
     }
 }
 

@@ -32,16 +32,13 @@ pub(super) fn state_badge(state: ContestState, is_final: bool) -> Html {
 
 /// Renders the notice that ballots are lost, if any are.
 pub(super) fn render_loss(contest: &str, lost: u64, is_accepted: bool) -> Html {
-    let ballots = format!(
-        "{} lost",
-        format_phrase(lost, "accepted ballot is", "accepted ballots are")
-    );
+    let ballots = format!("{} lost", format_phrase(lost, "ballot is", "ballots are"));
     html! {
         @if is_accepted {
             p #loss .reason.busy data-key="loss-accepted" { (ballots) ". An organizer has accepted the loss." }
         } @else if lost > 0 {
             p #loss .reason.bad role="alert" data-key="loss" {
-                (ballots) ", so the standings cannot become final. Restore the ballots, or accept the loss with "
+                (ballots) ", so the standings cannot become final. The audit shows the cause. To go on without them, run "
                 code { "marea contest accept-loss " (contest) } "."
             }
         }

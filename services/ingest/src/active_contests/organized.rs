@@ -1,6 +1,8 @@
 //! Contests that organizers create through the API. A name has one owner until its contest is deleted: the folder, or
 //! one tenant.
 
+mod replacement;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -12,8 +14,8 @@ use bootstrap::{
 };
 use contest_records::{Catalog, CatalogChange, ContestRecords, OrganizedContest, Rest};
 use contests::{
-    Definition, definition::is_contest_name, edition::parse_stored_name, gate::ContestState,
-    round::parse_log_name,
+    ContestRevision, Definition, definition::is_contest_name, edition::parse_stored_name,
+    gate::ContestState, round::parse_log_name,
 };
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
@@ -38,14 +40,17 @@ pub(crate) struct ContestChange<'a> {
     pub(crate) is_dry_run: bool,
     /// True to refuse a contest that exists.
     pub(crate) must_be_new: bool,
-    /// Revision that the change is based on, if it must not overwrite a later one.
+    /// Revision that the change is based on, if it must not overwrite a later one. Without one, the definition is a
+    /// file that does not know the edits of its contest, so these stay.
     pub(crate) expected_revision: Option<&'a str>,
 }
 
 /// Entry of the catalog before and after a change.
-struct StoredChange {
-    before: Option<OrganizedContest>,
-    after: OrganizedContest,
+pub(crate) struct StoredChange {
+    pub(crate) before: Option<OrganizedContest>,
+    pub(crate) after: OrganizedContest,
+    /// Notes on the edits that a file has kept.
+    pub(crate) notes: Vec<Problem>,
 }
 
 /// A definition that should be in force, and the tenant that owns it unless a file does.
@@ -125,6 +130,8 @@ impl ActiveContests {
             }
             !is_taken && is_needed(name, definition.revision())
         });
+        self.hold_back_harmful_files(definitions, catalog, problems)
+            .await;
 
         let owned = catalog
             .by_name
@@ -167,22 +174,26 @@ impl ActiveContests {
         resting
     }
 
-    /// Stores a contest and puts it in force, or withdraws it if there is no definition. Returns true if it is new.
+    /// Stores a contest and puts it in force, or withdraws it if there is no definition.
     pub(crate) async fn organize(
         &self,
         name: &str,
         definition: Option<&Definition>,
         change: ContestChange<'_>,
-    ) -> Result<bool, HttpError> {
+    ) -> Result<StoredChange, HttpError> {
         let stored = self.store_change(name, definition, change).await?;
         if !change.is_dry_run {
             self.refresh_contests().await;
             self.log_change(&stored, change);
         }
-        Ok(stored.before.is_none())
+        Ok(stored)
     }
 
-    fn log_change(&self, StoredChange { before, after }: &StoredChange, change: ContestChange<'_>) {
+    fn log_change(
+        &self,
+        StoredChange { before, after, .. }: &StoredChange,
+        change: ContestChange<'_>,
+    ) {
         if before.as_ref() == Some(after) {
             return;
         }
@@ -245,12 +256,14 @@ impl ActiveContests {
                 ));
             }
 
-            if let Some(definition) = definition {
-                self.check_and_store(&records, definition, change.is_dry_run)
-                    .await?;
-            }
-
-            let revision = definition.map(Definition::revision);
+            let (revision, notes) = match definition {
+                Some(sent) => {
+                    let (revision, notes) =
+                        Box::pin(self.store_definition(&records, sent, &known, change)).await?;
+                    (Some(revision), notes)
+                }
+                None => (None, vec![]),
+            };
             let changed = OrganizedContest {
                 name: name.to_owned(),
                 tenant,
@@ -267,6 +280,7 @@ impl ActiveContests {
                 return Ok(StoredChange {
                     before: known.by_name.get(name).cloned(),
                     after: changed,
+                    notes,
                 });
             }
         }
@@ -348,6 +362,54 @@ impl ActiveContests {
         }
 
         Ok(tenant)
+    }
+
+    /// Stores a definition with the edits that it must keep, without putting it in force. Returns its revision, and
+    /// notes on these edits.
+    async fn store_definition(
+        &self,
+        records: &ContestRecords,
+        sent: &Definition,
+        known: &Catalog,
+        change: ContestChange<'_>,
+    ) -> Result<(ContestRevision, Vec<Problem>), HttpError> {
+        let name = &sent.name;
+        let Some(earlier) = self.read_replaced(sent, known).await? else {
+            self.check_and_store(records, sent, change.is_dry_run)
+                .await?;
+            return Ok((sent.revision(), vec![]));
+        };
+
+        let (definition, notes, added, adopted) = if change.expected_revision.is_some() {
+            (
+                sent.clone(),
+                vec![],
+                sent.list_new_choices(&earlier),
+                vec![],
+            )
+        } else {
+            let is_added = records.read_added(name).await?;
+            let (kept, notes) = sent
+                .keep_edits(&earlier, &is_added)
+                .map_err(refuse_contest)?;
+            let mut adopted = sent.list_choice_names();
+            adopted.retain(|choice| is_added(*choice));
+            (kept, notes, vec![], adopted)
+        };
+
+        let harm = self.find_harm(records, &definition, &earlier).await?;
+        if !harm.is_empty() {
+            return Err(refuse_contest(harm));
+        }
+        self.check_and_store(records, &definition, change.is_dry_run)
+            .await?;
+
+        if !change.is_dry_run {
+            records.mark_added(name, &added).await?;
+            // From now on, the file decides about the choices that it lists.
+            records.unmark_added(name, &adopted).await?;
+        }
+        Ok((definition.revision(), notes))
     }
 
     /// Checks what a file cannot show by itself, and stores the revision without putting it in force.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bootstrap::{HttpError, http::single_header};
+use contests::unread::ROUND_HEADER;
 use http::{HeaderMap, StatusCode};
 
 use super::cast_target::CastTarget;
@@ -34,11 +35,26 @@ impl Ingest {
             .admit_caller(&target.contest, target.kind, headers, peer)
             .await?;
         target.check_further_path(&contest.definition)?;
+        check_round(&contest, headers)?;
         Ok(AdmittedRequest {
             contest,
             sender,
             voter: read_voter(headers)?,
         })
+    }
+}
+
+/// Refuses ballots whose header `X-Round` names another round than the one that they would enter.
+fn check_round(contest: &ActiveContest, headers: &HeaderMap) -> Result<(), Refusal> {
+    match single_header(headers, ROUND_HEADER)? {
+        Some(wanted) if wanted.as_bytes() != contest.label_round().as_bytes() => {
+            let detail = format!(
+                "the header X-Round names another round than the current one, `{}`; nothing was accepted",
+                contest.label_round()
+            );
+            Err(HttpError::conflict("wrong-round", detail).into())
+        }
+        _ => Ok(()),
     }
 }
 

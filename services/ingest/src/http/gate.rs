@@ -75,9 +75,10 @@ pub(super) async fn put_gate(
         .map_err(|error| gate_not_changed(&name, error))?;
     let current = later.unwrap_or(known);
 
-    let rules = contest.definition.voters;
-    let must_know_voters = rules.corrections || rules.max_ballots.is_some();
-    if step.open && must_know_voters && records.is_forgetful(&name, current.gate.round).await? {
+    if step.open
+        && contest.definition.must_know_voters()
+        && records.is_forgetful(&name, current.gate.round).await?
+    {
         let detail = format!(
             "`{name}` has forgotten a voter, who could then count twice; to vote again, first start a new round with \
              `marea contest clear {name}`"

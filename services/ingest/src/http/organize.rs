@@ -59,7 +59,7 @@ pub struct PutOptions {
 /// files.
 #[utoipa::path(
     put, path = "/contests/{contest}", tag = "contests", operation_id = "put_contest",
-    params(("contest" = String, Path, description = "Name of the contest."), PutOptions, ("If-Match" = Option<String>, Header, description = "Revision that the contest must still have, in quotes. Without it, renames and removed texts stay.", nullable = false)),
+    params(("contest" = String, Path, description = "Name of the contest."), PutOptions, ("If-Match" = Option<String>, Header, description = "Revision that the contest must still have, in quotes. Without it, earlier renames and removals stay, and so do choices that were added with it.", nullable = false)),
     request_body(
         description = "The answers for a template, or a contest file of at most 64 KiB.",
         content((TemplateAnswers = "application/json"), (String = "application/yaml")),
@@ -72,7 +72,7 @@ pub struct PutOptions {
         RefusedBody,
         NameTaken,
         (status = 412, description = "The contest has another revision than `If-Match` names."),
-        (status = 422, description = "The contest is invalid; `errors` lists all problems."),
+        (status = 422, description = "The contest is invalid, or does not fit its ballots; `errors` lists all problems."),
     ),
 )]
 pub(super) async fn put_contest(
@@ -95,23 +95,8 @@ pub(super) async fn put_contest(
     let traceparent = &trace::request_traceparent(request.headers());
 
     let existing = ingest.load_contest(&name).await?;
-    let (mut definition, mut warnings) =
+    let (definition, mut warnings) =
         read_definition(&existing, &name, options.create, request).await?;
-
-    // A sender that names the revision knows its edits.
-    if expected_revision.is_none()
-        && let Ok(existing) = &existing
-    {
-        if let Some(kept) = definition
-            .keep_edited_texts(&existing.definition)
-            .map_err(refuse_contest)?
-        {
-            definition = kept;
-            let message = "earlier renames stay, and so do removals of typed texts; `marea contest rename` and `add-choice` take them back";
-            warnings.push(Problem::warning("edits_kept", message).at("fields"));
-        }
-        warnings.extend(definition.warn_about_restored_choices(&existing.definition));
-    }
 
     let change = ContestChange {
         caller: &caller,
@@ -120,7 +105,10 @@ pub(super) async fn put_contest(
         must_be_new: options.create,
         expected_revision,
     };
-    let created = Box::pin(ingest.0.contests.organize(&name, Some(&definition), change)).await?;
+    let stored = Box::pin(ingest.0.contests.organize(&name, Some(&definition), change)).await?;
+    let created = stored.before.is_none();
+    let revision = stored.after.revision.unwrap_or(definition.revision());
+    warnings.extend(stored.notes);
 
     if let Ok(existing) = existing {
         let left_out = definition.warn_about_earlier_ballots(&existing.definition);
@@ -143,7 +131,7 @@ pub(super) async fn put_contest(
         } else {
             "contest.changed"
         };
-        let detail = format!("revision {}", definition.revision());
+        let detail = format!("revision {revision}");
         caller
             .record_change(&ingest.0.context.records, action, &name, &detail)
             .await;
@@ -152,7 +140,7 @@ pub(super) async fn put_contest(
 
     Ok(Json(StoredContest {
         contest: name,
-        revision: definition.revision().to_string(),
+        revision: revision.to_string(),
         created,
         warnings,
     }))

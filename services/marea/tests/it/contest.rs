@@ -2,6 +2,7 @@
 
 mod cast;
 mod cast_again;
+mod changes;
 mod csv;
 mod dashboard;
 pub mod fake;

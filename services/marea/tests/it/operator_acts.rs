@@ -199,7 +199,7 @@ async fn ballots_that_a_restore_removes_are_lost_until_an_organizer_accepts_it()
         .await;
     let verified = marea.run(&["contest", "verify", "bands"]);
     assert!(
-        verified.code == 1 && verified.err.contains("20 accepted ballots are lost"),
+        verified.code == 1 && verified.err.contains("20 ballots are lost"),
         "{}",
         verified.err
     );

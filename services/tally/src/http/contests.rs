@@ -273,6 +273,12 @@ pub(super) async fn read_audit(
         }
     }
 
+    let definitions = &tally.0.definitions;
+    let unread = definitions
+        .read_unread(&contest.definition, &contest.gate)
+        .await?;
+    (audit.unread, audit.unread_accepted) = (unread.records, unread.is_accepted);
+
     // Other audits do not depend on the counters.
     let catch_up = &tally.0.standings.catch_up;
     if catch_up

@@ -14,8 +14,10 @@ use contests::{
     corrections::Corrections,
     jury::Jury,
     standings::{Reveal, StandingsFilter},
+    unread::UnreadCount,
 };
-use document::amounts::format_phrase;
+use document::amounts::{format_count, format_phrase};
+use jiff::Timestamp;
 
 use super::{
     RoundQuery, access::find_readable, contests::read_audit, find_contest, select_round,
@@ -168,8 +170,8 @@ pub async fn put_reveal(
 
 /// Accept a loss of ballots
 ///
-/// Lets the standings become final without the ballots that the audit reports as lost. The standings then name the loss,
-/// and the audit log records who accepted it. If the number of lost ballots changes, it must be accepted again.
+/// Lets the standings become final without the ballots that the audit reports as `lost` or `unread`. The standings then
+/// name the loss, and the audit log records who accepted it. A further loss must be accepted again.
 ///
 /// Needs the scope `admin`, or `contests` for a contest of the token's tenant.
 #[utoipa::path(
@@ -205,27 +207,37 @@ pub async fn put_loss(
     }
 
     let audit = read_audit(&tally, &contest).await?;
-    if audit.lost != lost {
+    let missing = audit.lost + audit.unread;
+    if missing != lost {
         let detail = format!(
             "{} lost, not {lost}",
-            format_phrase(audit.lost, "ballot is", "ballots are")
+            format_phrase(missing, "ballot is", "ballots are")
         );
         return Err(HttpError::conflict("other-loss", detail));
     }
-    if audit.loss_accepted {
+    if !audit.needs_decision() {
         return Ok(Json(audit));
     }
 
-    tally
-        .0
-        .context
-        .contest_records()
-        .accept_loss(&contest.log_name(), lost)
-        .await?;
-    let detail = format!(
-        "round {}: {lost} of {} ballots",
-        contest.gate.round, audit.accepted
+    let gate = &contest.gate;
+    let records = tally.0.definitions.records.in_edition(gate.edition);
+    let mut detail = format!(
+        "round {}: {} of {} ballots",
+        gate.round, audit.lost, audit.accepted
     );
+    if audit.lost > 0 {
+        records.accept_loss(&contest.log_name(), audit.lost).await?;
+    }
+    if audit.unread > 0 {
+        let count = UnreadCount {
+            closed: gate.find_close(gate.round, &contest.definition.open, Timestamp::now()),
+            records: audit.unread,
+        };
+        records.accept_unread(&name, gate.round, count).await?;
+        tally.0.definitions.forget_changes(&name, gate.edition);
+        detail += &format!(", and {}", format_count(audit.unread, "unread record"));
+    }
+
     caller
         .record_change(
             &tally.0.context.records,

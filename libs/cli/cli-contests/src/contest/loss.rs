@@ -2,6 +2,7 @@
 
 use cli_base::{CommandResult, failure::Failure, ui::Ui};
 use client::Client;
+use contests::Audit;
 use document::amounts::{format_count, format_phrase};
 
 use super::confirmation::confirm;
@@ -11,19 +12,16 @@ pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -
     let name = options.contest.as_str();
     let mut audit =
         check_answer(client, name, client.audit_round(name, options.round).await).await?;
-    if audit.lost == 0 {
+    let missing = audit.lost + audit.unread;
+    if missing == 0 {
         return Err(
             Failure::failed(format!("no ballot of {name} is known to be lost")).hint(format_args!(
                 "see `{{marea}} contest audit {name}`; for an earlier round, name it: --round N"
             )),
         );
     }
-    let loss = format!(
-        "{} of the {} that {name} accepted",
-        audit.lost,
-        format_count(audit.accepted, "ballot")
-    );
-    if !audit.loss_accepted {
+    let loss = name_loss(&audit);
+    if audit.needs_decision() {
         match if options.yes {
             Some(true)
         } else {
@@ -40,7 +38,7 @@ pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -
         audit = check_answer(
             client,
             name,
-            client.accept_loss(name, options.round, audit.lost).await,
+            client.accept_loss(name, options.round, missing).await,
         )
         .await?;
     }
@@ -51,9 +49,37 @@ pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -
     )?)
 }
 
+/// Names everything that an organizer gives up.
+fn name_loss(audit: &Audit) -> String {
+    let mut parts = Vec::new();
+    if audit.lost > 0 {
+        let accepted = format_count(audit.accepted, "ballot");
+        let Audit { lost, contest, .. } = audit;
+        parts.push(format!("{lost} of the {accepted} that {contest} accepted"));
+    }
+    if audit.unread > 0 {
+        parts.push(format_count(audit.unread, "unread record") + " of Kafka");
+    }
+    parts.join(" and ")
+}
+
+/// Says how many records of Kafka are unread, and what the organizer can do. `round` is the option that selects the round.
+pub fn describe_unread(audit: &Audit, round: &str, program: &str) -> String {
+    let name = &audit.contest;
+    let unread = format_phrase(audit.unread, "record of Kafka was", "records of Kafka were");
+    if audit.unread_accepted {
+        return format!("{unread} unread at the close; an organizer has accepted the loss");
+    }
+    format!(
+        "{unread} unread at the close, so the standings cannot become final\n\
+         to count them, open the round again (docs/contests/kafka.md); to continue without them: \
+         {program} contest accept-loss {name}{round}"
+    )
+}
+
 /// Says how many ballots are lost.
 pub fn describe_loss(lost: u64) -> String {
-    format_phrase(lost, "accepted ballot is lost", "accepted ballots are lost")
+    format_phrase(lost, "ballot is lost", "ballots are lost")
 }
 
 /// Says how many ballots are lost, and that an organizer has accepted it.
@@ -67,6 +93,6 @@ pub fn describe_accepted_loss(lost: u64) -> String {
 /// Reports a loss that no organizer has accepted.
 pub fn explain_loss(contest: &str, lost: u64) -> Failure {
     Failure::failed(describe_loss(lost)).hint(format_args!(
-        "follow docs/runbooks/ballots-lost.md; to continue without them, run `{{marea}} contest accept-loss {contest}`"
+        "`{{marea}} contest audit {contest}` shows the cause; to continue without them, run `{{marea}} contest accept-loss {contest}`"
     ))
 }

@@ -10,7 +10,7 @@ use client::{Client, Contest};
 use contests::{Audit, Round, gate::ContestState};
 use serde_json::{Value, json};
 
-use super::loss::{describe_accepted_loss, describe_loss};
+use super::loss::{describe_accepted_loss, describe_loss, describe_unread};
 use crate::requests::check_answer;
 
 /// Returns the color of a contest's state.
@@ -104,12 +104,16 @@ pub async fn audit(
             !matches!(*what, "replaced" | "struck" | "rulings" | "lost") || number != "0"
         })
         .try_for_each(|(what, number)| ui.print_line(format_args!("  {what:<12} {number:>12}")))?;
+
+    let round = round
+        .map(|round| format!(" --round {round}"))
+        .unwrap_or_default();
+    if audit.unread > 0 {
+        ui.print_line(describe_unread(&audit, &round, &ui.program))?;
+    }
     if audit.loss_accepted {
         ui.print_line(describe_accepted_loss(audit.lost))?;
     } else if audit.lost > 0 {
-        let round = round
-            .map(|round| format!(" --round {round}"))
-            .unwrap_or_default();
         ui.print_line(ui.paint(
             Tone::Bad,
             format_args!(

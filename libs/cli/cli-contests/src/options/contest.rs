@@ -129,8 +129,8 @@ pub enum ContestCommand {
     },
     /// Accept that ballots are lost, so that the standings can become final without them (organizers and administrators).
     ///
-    /// Ballots are lost if a queue was purged, or if the ballot log was restored from an older backup. The standings
-    /// name the loss from then on, and the audit log records who accepted it.
+    /// Ballots are lost if a queue was purged, if the ballot log was restored from an older backup, or if records of
+    /// Kafka were unread at the close. The standings name the loss from then on, and the audit log records who accepted it.
     AcceptLoss(AcceptLossOptions),
     /// Compare the ledger, the log and the counters of a contest (administrators only).
     Verify {

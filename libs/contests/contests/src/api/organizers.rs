@@ -67,7 +67,7 @@ pub struct RoundCommand {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LossCommand {
-    /// Number of lost ballots, as the audit reports it.
+    /// Number of lost ballots: `lost` plus `unread` of the audit.
     #[schema(minimum = 1)]
     pub lost: u64,
 }

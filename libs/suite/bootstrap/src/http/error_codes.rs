@@ -278,7 +278,7 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     code(
         409,
         "wrong-round",
-        "The round is not the current one, nor the next one when the votes are cleared.",
+        "The round is not the current one, nor the next one when the votes are cleared; or a report names another close.",
     ),
     code(
         409,

@@ -6,7 +6,6 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse as _, Redirect, Response},
 };
-use client::{ContestSource, PutContestOptions};
 use contests::Definition;
 use maud::Html;
 use task_model::Problem;
@@ -88,10 +87,9 @@ async fn store_names(
     }
     let changed = apply_form(&definition, form)
         .map_err(|problems| (StatusCode::UNPROCESSABLE_ENTITY, problems))?;
-    let source = ContestSource::File(changed.canonical_json());
     reader
         .client
-        .put_contest(name, source, PutContestOptions::default())
+        .replace_contest(&changed, definition.revision())
         .await
         .map(drop)
         .map_err(explain_failure)

@@ -69,6 +69,15 @@ pub struct WaitCause {
     pub detail: String,
 }
 
+impl From<client::Error> for WaitCause {
+    fn from(error: client::Error) -> Self {
+        Self {
+            reason: classify_error(&error),
+            detail: error.to_string(),
+        }
+    }
+}
+
 /// A record that will never count.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BadRecord {
@@ -84,6 +93,7 @@ pub struct BadRecord {
 struct PendingBallot {
     partition: i32,
     offset: i64,
+    timestamp: i64,
     /// Place in [`Batch::json`].
     json: Range<usize>,
 }
@@ -155,7 +165,10 @@ impl Batch {
     /// Adds a record as a ballot, or as a bad record.
     pub fn add_record(&mut self, record: &KafkaRecord<'_>, route: &TopicRoute) {
         let KafkaRecord {
-            partition, offset, ..
+            partition,
+            offset,
+            timestamp,
+            ..
         } = *record;
         let start = self.json.len();
 
@@ -163,6 +176,7 @@ impl Batch {
             Ok(()) => self.pending.push_back(PendingBallot {
                 partition,
                 offset,
+                timestamp,
                 json: start..self.json.len(),
             }),
             Err(reason) => self.bad_records.push(BadRecord {
@@ -176,6 +190,12 @@ impl Batch {
     /// Returns the number of records that are neither accepted nor reported.
     pub fn record_count(&self) -> usize {
         self.pending.len() + self.sent.iter().map(Vec::len).sum::<usize>() + self.bad_records.len()
+    }
+
+    /// Returns the partition and the timestamp of each ballot that waits for a request.
+    pub fn list_waiting(&self) -> impl Iterator<Item = (i32, i64)> {
+        let ballots = self.pending.iter();
+        ballots.map(|ballot| (ballot.partition, ballot.timestamp))
     }
 
     /// Returns true if the batch should take no further record.
@@ -231,10 +251,7 @@ impl Batch {
             {
                 self.settle_ballots(&mut ballots, 0, &refusal.rejected, route)
             }
-            Err(error) => Err(WaitCause {
-                reason: classify_error(&error),
-                detail: error.to_string(),
-            }),
+            Err(error) => Err(error.into()),
         };
 
         if !ballots.is_empty() {
@@ -388,7 +405,8 @@ fn classify_error(error: &client::Error) -> WaitReason {
                 WaitReason::Upcoming
             }
         }
-        _ if error.is_temporary() => WaitReason::Unavailable,
+        // The bridge or that ingest learns of the new round in a moment.
+        _ if error.is_temporary() || error.has_code("wrong-round") => WaitReason::Unavailable,
         _ => WaitReason::Refused,
     }
 }

@@ -5,6 +5,7 @@ mod log_throttle;
 mod monitor;
 mod reader;
 mod reports;
+mod round_link;
 mod survey;
 mod topic_id;
 
@@ -19,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::{
     log_throttle::LogThrottle, monitor::Monitor, reader::TopicReader, reports::TopicReports,
+    round_link::RoundLink,
 };
 use crate::Config;
 
@@ -55,6 +57,7 @@ pub async fn run(
             shutdown.clone(),
         );
         let reader = TopicReader {
+            rounds: RoundLink::new(marea.clone(), &config, &route),
             route,
             options,
             marea,

@@ -9,6 +9,7 @@ mod config;
 mod kafka;
 pub mod offsets;
 pub mod record;
+pub mod rounds;
 pub mod route;
 
 pub use config::Config;

@@ -1,10 +1,38 @@
-//! Decides where reading a partition begins.
+//! Decides where reading a partition begins, and which round it has reached.
+
+use contests::{Edition, Round, edition::parse_stored_name};
 
 #[cfg(test)]
 mod tests;
 
 /// Begins the text that the bridge commits with each offset. The id of the topic follows.
 const STAMP_PREFIX: &str = "marea topic ";
+/// Follows the id of the topic if the round is known.
+const ROUND_PREFIX: &str = " round ";
+
+/// Round that a committed offset has reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RoundMark {
+    /// Records from this offset on may belong to any round.
+    Unknown,
+    /// They belong to this round or a later one.
+    Reached(Edition, Round),
+    /// Somebody has set the offset with a tool of Kafka, and so asks for all records from there on.
+    Chosen,
+}
+
+impl RoundMark {
+    fn parse_stamp(stamp: &str) -> Self {
+        if !stamp.starts_with(STAMP_PREFIX) {
+            return Self::Chosen;
+        }
+        let parse = || {
+            let (round, edition) = parse_stored_name(stamp.split_once(ROUND_PREFIX)?.1)?;
+            Some(Self::Reached(edition, round.parse().ok()?))
+        };
+        parse().unwrap_or(Self::Unknown)
+    }
+}
 
 /// Id that Kafka gives a topic at its creation. Before Kafka 2.8, it is always zero.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,15 +40,21 @@ pub struct TopicId(pub u128);
 
 impl TopicId {
     /// Returns the text that is committed with each offset.
-    pub fn format_stamp(self) -> String {
-        format!("{STAMP_PREFIX}{:032x}", self.0)
+    pub fn format_stamp(self, mark: RoundMark) -> String {
+        let topic = format!("{STAMP_PREFIX}{:032x}", self.0);
+        match mark {
+            RoundMark::Reached(edition, round) => {
+                topic + ROUND_PREFIX + &edition.qualify(&round.to_string())
+            }
+            RoundMark::Unknown | RoundMark::Chosen => topic,
+        }
     }
 
     /// Returns true if a committed text names an earlier topic of the same name. Kafka's tools commit no text.
     fn differs_from_stamp(self, stamp: &str) -> bool {
         let stamped = stamp
             .strip_prefix(STAMP_PREFIX)
-            .and_then(|id| u128::from_str_radix(id, 16).ok());
+            .and_then(|rest| u128::from_str_radix(rest.split(' ').next()?, 16).ok());
         stamped.is_some_and(|stamped| stamped != 0 && stamped != self.0)
     }
 }
@@ -47,16 +81,18 @@ pub struct PartitionStart {
     pub deleted: u64,
     /// Number of offsets from there to the end.
     pub lag: u64,
+    /// Round that the group has reached there.
+    pub mark: RoundMark,
 }
 
 impl PartitionOffsets {
     /// Returns the start. If the committed offset cannot belong to this topic, all of the topic is unread.
     pub fn find_start(&self, topic: TopicId) -> PartitionStart {
-        let unread_from = match self.committed {
+        let (unread_from, mark) = match self.committed {
             Some(committed) if committed <= self.end && !topic.differs_from_stamp(&self.stamp) => {
-                committed
+                (committed, RoundMark::parse_stamp(&self.stamp))
             }
-            _ => 0,
+            _ => (0, RoundMark::Unknown),
         };
 
         let offset = unread_from.max(self.first);
@@ -65,6 +101,7 @@ impl PartitionOffsets {
             offset,
             deleted: offset.abs_diff(unread_from),
             lag,
+            mark,
         }
     }
 }

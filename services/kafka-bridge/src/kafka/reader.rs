@@ -1,10 +1,12 @@
 //! Reads one topic. While requests are in flight, it commits what earlier answers have settled, and reads on.
 //!
-//! Only accepted and bad records are ever committed, so dropping everything else is always safe. The reader does that
-//! at each rebalance. For anything unusual it also replaces its consumer, which starts at the committed offsets.
+//! Only records that are accepted, bad or left out are ever committed, so dropping all others is always safe. The reader
+//! does that at each rebalance. For anything unusual it also replaces its consumer, which starts at the committed
+//! offsets.
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    mem,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -24,6 +26,7 @@ use super::{
     log_throttle::LogThrottle,
     monitor::Monitor,
     reports::TopicReports,
+    round_link::RoundLink,
     survey::{REQUEST_TIMEOUT, Survey},
     topic_id::fetch_topic_id,
 };
@@ -31,6 +34,7 @@ use crate::{
     batch::{Batch, WaitCause, WaitReason},
     offsets::TopicId,
     record::KafkaRecord,
+    rounds::RoundFilter,
     route::TopicRoute,
 };
 
@@ -49,6 +53,7 @@ pub(super) struct TopicReader {
     pub route: TopicRoute,
     pub options: BTreeMap<String, String>,
     pub marea: Client,
+    pub rounds: RoundLink,
     pub monitor: Arc<Monitor>,
     pub reports: Arc<TopicReports>,
     pub shutdown: CancellationToken,
@@ -64,6 +69,8 @@ enum Restart {
     OffsetGone,
     #[error("more records have waited than a batch holds")]
     RecordsSkipped,
+    #[error("the contest has another round or close")]
+    RoundChanged,
     #[error(transparent)]
     Kafka(#[from] KafkaError),
     #[error(transparent)]
@@ -74,10 +81,10 @@ enum Restart {
 type CastRequest = JoinHandle<Result<CastAnswer, client::Error>>;
 
 /// Progress on the partitions since the last rebalance.
-#[derive(Default)]
 struct Assignment {
     /// `None` without partitions.
     topic_id: Option<TopicId>,
+    filter: RoundFilter,
     batch: Batch,
     /// Requests of the batch, oldest first.
     requests: VecDeque<CastRequest>,
@@ -90,6 +97,18 @@ struct Assignment {
 }
 
 impl Assignment {
+    fn new(filter: RoundFilter) -> Self {
+        Self {
+            topic_id: None,
+            filter,
+            batch: Batch::default(),
+            requests: VecDeque::new(),
+            batch_ends: BTreeMap::new(),
+            committed: BTreeMap::new(),
+            skipped: 0,
+        }
+    }
+
     /// Returns true if further records are skipped. After the first, all must be, or a commit would pass it.
     fn is_full(&self) -> bool {
         self.skipped > 0 || self.batch.is_full()
@@ -99,10 +118,17 @@ impl Assignment {
 impl TopicReader {
     /// Reads until the shutdown. Blocks.
     pub fn run(&self) {
-        self.probe_route();
+        let mut has_probed = false;
 
-        while let Err(restart) = self.read_with_new_consumer() {
-            if !matches!(restart, Restart::RecordsSkipped) {
+        while let Some(filter) = self.await_round() {
+            if !mem::replace(&mut has_probed, true) {
+                self.probe_route(&filter);
+            }
+            let Err(restart) = self.read_with_new_consumer(filter) else {
+                return;
+            };
+
+            if !matches!(restart, Restart::RecordsSkipped | Restart::RoundChanged) {
                 let reason = restart.to_string();
                 tracing::warn!(
                     topic = self.route.topic,
@@ -113,17 +139,34 @@ impl TopicReader {
 
             self.reports.clear_wait();
             self.pause(RESTART_PAUSE);
-            if self.shutdown.is_cancelled() {
-                return;
-            }
         }
     }
 
-    /// Warns of a wrong token, contest or fixed field, which would otherwise show only with the first record.
-    fn probe_route(&self) {
+    /// Waits until Marea names the current round, without which no record can be cast. `None` after the shutdown.
+    fn await_round(&self) -> Option<RoundFilter> {
+        let mut backoff = CAST_BACKOFF;
+        while !self.shutdown.is_cancelled() {
+            let wait = match self.rounds.create_filter() {
+                Ok(filter) => return Some(filter),
+                Err(error) => WaitCause::from(error),
+            };
+
+            let survey = self.monitor.find_survey(&self.route.topic);
+            if survey.is_some_and(|survey| survey.sum_lag() > 0) {
+                self.reports.report_wait(&wait, 0);
+            } else if self.throttle.is_due("round") {
+                self.warn_of_route(&wait.detail);
+            }
+            self.pause(backoff.next_pause());
+        }
+        None
+    }
+
+    /// Warns of a wrong fixed field, which would otherwise show only with the first record.
+    fn probe_route(&self, filter: &RoundFilter) {
         let mut probe = Assignment {
             batch: Batch::create_probe(&self.route),
-            ..Assignment::default()
+            ..Assignment::new(filter.start_again())
         };
         self.send_requests(&mut probe);
 
@@ -132,20 +175,24 @@ impl TopicReader {
             detail,
         }) = self.await_answer(&mut probe)
         {
-            let TopicRoute { topic, contest, .. } = &self.route;
-            tracing::warn!(
-                topic,
-                contest,
-                reason = detail,
-                "Marea would not take this topic's records now"
-            );
+            self.warn_of_route(&detail);
         }
     }
 
-    fn read_with_new_consumer(&self) -> Result<(), Restart> {
+    fn warn_of_route(&self, reason: &str) {
+        let TopicRoute { topic, contest, .. } = &self.route;
+        tracing::warn!(
+            topic,
+            contest,
+            reason,
+            "Marea would not take this topic's records now"
+        );
+    }
+
+    fn read_with_new_consumer(&self, filter: RoundFilter) -> Result<(), Restart> {
         let consumer = create_member(&self.options, self.monitor.observer.clone())?;
         consumer.subscribe(&[&self.route.topic])?;
-        let mut assignment = Assignment::default();
+        let mut assignment = Assignment::new(filter);
         let mut first_topic_id = None;
         let mut backoff = CAST_BACKOFF;
         let mut last_success = Instant::now();
@@ -153,6 +200,7 @@ impl TopicReader {
         while !self.shutdown.is_cancelled() {
             first_topic_id = first_topic_id.or(assignment.topic_id);
             self.check_topic_id(&mut first_topic_id)?;
+            self.follow_round(&consumer, &mut assignment, false)?;
             self.send_requests(&mut assignment);
             self.commit_progress(&consumer, &mut assignment);
             if assignment.skipped > 0 && assignment.requests.is_empty() {
@@ -163,6 +211,7 @@ impl TopicReader {
             if let Err(wait) = self.await_answer(&mut assignment) {
                 self.finish_requests(&consumer, &mut assignment);
                 self.check_retention(&assignment)?;
+                self.follow_round(&consumer, &mut assignment, true)?;
                 self.wait(
                     &consumer,
                     &mut assignment,
@@ -179,6 +228,20 @@ impl TopicReader {
 
         self.finish_requests(&consumer, &mut assignment);
         Ok(())
+    }
+
+    /// Fails if the uncommitted records may belong to another round than the reader has assumed.
+    fn follow_round(
+        &self,
+        consumer: &Consumer,
+        assignment: &mut Assignment,
+        is_urgent: bool,
+    ) -> Result<(), Restart> {
+        if self.rounds.follow_round(&mut assignment.filter, is_urgent) {
+            return Ok(());
+        }
+        self.finish_requests(consumer, assignment);
+        Err(Restart::RoundChanged)
     }
 
     /// Fails if the topic was created again during the life of the consumer. librdkafka would go on at the offsets of
@@ -247,43 +310,60 @@ impl TopicReader {
             Some(Err(_)) => return Ok(false),
             None => {
                 if let Some(rebalance) = consumer.context().take_rebalance() {
-                    *assignment = self.begin_assignment(consumer, rebalance?);
+                    *assignment = self.begin_assignment(
+                        consumer,
+                        assignment.filter.start_again(),
+                        rebalance?,
+                    );
                 }
                 return Ok(false);
             }
         };
 
-        if assignment.is_full() {
-            assignment.skipped += 1;
-            return Ok(true);
-        }
         let record = KafkaRecord {
             partition: message.partition(),
             offset: message.offset(),
             timestamp: message.timestamp().to_millis().unwrap_or(-1),
             value: message.payload().unwrap_or_default(),
         };
-        assignment.batch.add_record(&record, &self.route);
+        let is_left_out = assignment.filter.leave_out(&record);
+        if assignment.is_full() {
+            assignment.skipped += 1;
+            if !is_left_out {
+                assignment.filter.note_skipped(&record);
+            }
+            return Ok(true);
+        }
+
+        if !is_left_out {
+            assignment.batch.add_record(&record, &self.route);
+        }
         assignment
             .batch_ends
             .insert(record.partition, record.offset + 1);
         Ok(true)
     }
 
-    fn begin_assignment(&self, consumer: &Consumer, survey: Option<Survey>) -> Assignment {
+    fn begin_assignment(
+        &self,
+        consumer: &Consumer,
+        filter: RoundFilter,
+        survey: Option<Survey>,
+    ) -> Assignment {
         self.reports.clear_wait();
         let Some(Survey { topic_id, starts }) = survey else {
-            return Assignment::default();
+            return Assignment::new(filter);
         };
         let TopicRoute { topic, contest, .. } = &self.route;
         tracing::info!(topic, contest, partitions = ?starts.keys(), "partitions assigned");
 
         let mut assignment = Assignment {
             topic_id: Some(topic_id),
-            ..Assignment::default()
+            ..Assignment::new(filter)
         };
         for (partition, start) in starts {
             self.reports.report_start(partition, start);
+            assignment.filter.add_partition(partition, start);
             assignment.batch_ends.insert(partition, start.offset);
         }
 
@@ -295,9 +375,10 @@ impl TopicReader {
     fn send_requests(&self, assignment: &mut Assignment) {
         while let Some(body) = assignment.batch.write_request() {
             let (marea, contest) = (self.marea.clone(), self.route.contest.clone());
-            assignment.requests.push_back(tokio::spawn(
-                async move { marea.cast(&contest, body).await },
-            ));
+            let round = assignment.filter.status().label();
+            assignment.requests.push_back(tokio::spawn(async move {
+                marea.cast_in_round(&contest, &round, body).await
+            }));
         }
     }
 
@@ -339,6 +420,9 @@ impl TopicReader {
             while let Some(left) = deadline.checked_duration_since(Instant::now()) {
                 self.poll(consumer, assignment, left)?;
             }
+            assignment
+                .filter
+                .count_waiting(assignment.batch.list_waiting());
         } else {
             if waited > BRIEF_WAIT {
                 self.poll(consumer, assignment, Duration::ZERO)?;
@@ -354,10 +438,18 @@ impl TopicReader {
         Ok(())
     }
 
-    /// Reports and commits the records that are accepted or bad. The next call repeats a failed commit.
+    /// Reports and commits the records that are accepted, bad or left out. The next call repeats a failed commit.
     fn commit_progress(&self, consumer: &Consumer, assignment: &mut Assignment) {
         let progress = assignment.batch.take_progress();
         self.reports.report_progress(&progress);
+
+        self.rounds.report_unread(&mut assignment.filter);
+        if !assignment.filter.allows_commit() {
+            return;
+        }
+        for (partition, left_out) in assignment.filter.take_left_out() {
+            self.reports.report_left_out(partition, left_out);
+        }
 
         if let Err(error) = self.commit(consumer, assignment, progress.limits)
             && self.throttle.is_due("commit")
@@ -399,7 +491,7 @@ impl TopicReader {
         for (partition, end) in &ends {
             let mut entry = offsets.add_partition(&self.route.topic, *partition);
             entry.set_offset(Offset::Offset(*end))?;
-            entry.set_metadata(topic_id.format_stamp());
+            entry.set_metadata(assignment.filter.format_stamp(topic_id, *partition, *end));
         }
 
         consumer.commit(&offsets, CommitMode::Sync)?;

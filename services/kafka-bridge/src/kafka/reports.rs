@@ -9,6 +9,7 @@ use super::log_throttle::REMINDER_INTERVAL;
 use crate::{
     batch::{BadRecord, BatchProgress, WaitCause, WaitReason},
     offsets::PartitionStart,
+    rounds::LeftOut,
     route::TopicRoute,
 };
 
@@ -30,6 +31,7 @@ pub(super) struct TopicReports {
     contest: String,
     accepted: Counter,
     bad: Counter,
+    left_out: Counter,
     deleted: Counter,
     unread_at_close: Gauge,
     waiting: [(WaitReason, Gauge); 4],
@@ -47,6 +49,7 @@ impl TopicReports {
         Self {
             accepted: counter!("kafka_bridge_records_total", "topic" => topic.clone(), "outcome" => "accepted"),
             bad: counter!("kafka_bridge_records_total", "topic" => topic.clone(), "outcome" => "bad"),
+            left_out: counter!("kafka_bridge_records_total", "topic" => topic.clone(), "outcome" => "left_out"),
             deleted: counter!("kafka_bridge_deleted_records_total", "topic" => topic.clone()),
             unread_at_close: gauge!("kafka_bridge_unread_at_close_records", "topic" => topic.clone()),
             waiting,
@@ -74,6 +77,24 @@ impl TopicReports {
             );
             self.deleted.increment(deleted);
         }
+    }
+
+    /// Reports records of a partition that belong to an earlier round.
+    pub fn report_left_out(&self, partition: i32, left_out: LeftOut) {
+        let Self { topic, contest, .. } = self;
+        let LeftOut {
+            first_offset,
+            records,
+        } = left_out;
+        tracing::warn!(
+            topic,
+            partition,
+            records,
+            first_offset,
+            contest,
+            "records of an earlier round left out"
+        );
+        self.left_out.increment(records);
     }
 
     /// Reports accepted and bad records.
@@ -141,7 +162,7 @@ impl TopicReports {
                 "ballots refused; records wait in Kafka"
             ),
             WaitReason::Closed => {
-                let message = "contest is closed; unread records stay in Kafka, and count only if it opens again";
+                let message = "contest is closed; unread records stay in Kafka, and count only if this round opens again";
                 tracing::warn!(topic, contest, records = unread, "{message}");
             }
         }

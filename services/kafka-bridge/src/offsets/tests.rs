@@ -1,6 +1,7 @@
 use super::*;
 
 const TOPIC: TopicId = TopicId(0xabc);
+const MARK: RoundMark = RoundMark::Reached(Edition::FIRST, Round::FIRST);
 
 /// Returns offset, deleted records and lag in a partition that has the offsets from `first` up to 500.
 fn find_start(first: i64, committed: Option<i64>, stamp: &str) -> (i64, u64, u64) {
@@ -14,6 +15,7 @@ fn find_start(first: i64, committed: Option<i64>, stamp: &str) -> (i64, u64, u64
         offset,
         deleted,
         lag,
+        ..
     } = offsets.find_start(TOPIC);
     (offset, deleted, lag)
 }
@@ -21,11 +23,11 @@ fn find_start(first: i64, committed: Option<i64>, stamp: &str) -> (i64, u64, u64
 #[test]
 fn reading_continues_at_the_committed_offset() {
     assert_eq!(
-        find_start(100, Some(300), &TOPIC.format_stamp()),
+        find_start(100, Some(300), &TOPIC.format_stamp(MARK)),
         (300, 0, 200)
     );
     assert_eq!(
-        find_start(500, Some(500), &TOPIC.format_stamp()),
+        find_start(500, Some(500), &TOPIC.format_stamp(MARK)),
         (500, 0, 0)
     );
     assert_eq!(find_start(0, None, ""), (0, 0, 500));
@@ -40,7 +42,7 @@ fn an_offset_that_an_operator_has_set_is_trusted() {
 #[test]
 fn records_that_were_deleted_unread_are_counted() {
     assert_eq!(
-        find_start(400, Some(300), &TOPIC.format_stamp()),
+        find_start(400, Some(300), &TOPIC.format_stamp(MARK)),
         (400, 100, 100)
     );
     assert_eq!(find_start(400, None, ""), (400, 400, 100));
@@ -49,7 +51,7 @@ fn records_that_were_deleted_unread_are_counted() {
 #[test]
 fn a_topic_that_was_created_again_is_read_from_its_beginning() {
     assert_eq!(
-        find_start(0, Some(300), &TopicId(0xdef).format_stamp()),
+        find_start(0, Some(300), &TopicId(0xdef).format_stamp(MARK)),
         (0, 0, 500)
     );
     assert_eq!(find_start(0, Some(501), ""), (0, 0, 500));
@@ -58,7 +60,7 @@ fn a_topic_that_was_created_again_is_read_from_its_beginning() {
 #[test]
 fn an_upgrade_of_kafka_that_gives_the_topic_an_id_repeats_nothing() {
     assert_eq!(
-        find_start(0, Some(300), &TopicId(0).format_stamp()),
+        find_start(0, Some(300), &TopicId(0).format_stamp(MARK)),
         (300, 0, 200)
     );
 }

@@ -12,6 +12,8 @@ use crate::{
 
 const WAVES: usize = 40;
 const RECORDS_PER_WAVE: i64 = 2_500;
+/// Number of records that Kafka deletes unread.
+const DELETED: u64 = 60_450;
 const NO_BAD_RECORD: i64 = i64::MAX;
 
 #[tokio::test]
@@ -62,6 +64,8 @@ async fn play_contest(world: &mut World) {
     create_a_topic_again(world).await;
     lose_records_to_retention(world).await;
     close_with_unread_records(world).await;
+    clear_while_the_bridges_are_down(world).await;
+    clear_an_open_contest(world).await;
 
     for bridge in &world.bridges {
         bridge.process().terminate();
@@ -291,7 +295,7 @@ async fn lose_records_to_retention(world: &mut World) {
             .iter()
             .map(|line| line["records"].as_u64().unwrap())
             .sum::<u64>(),
-        60_450
+        DELETED
     );
 }
 
@@ -355,9 +359,68 @@ async fn close_with_unread_records(world: &mut World) {
         world.require(until("the number of unread records", WITHIN, reports_the_rest).await);
     assert!(unread >= 50_070 && world.read_lag().await.unwrap() >= unread);
 
+    // Records from after the close are late, not lost.
+    world.await_loss(1, DELETED + unread - 50_070, false).await;
+
     world.run_contest_command(&["open", "matches"]).unwrap();
     world.await_model().await;
     world
         .await_metric("kafka_bridge_unread_at_close_records", 0)
         .await;
+}
+
+async fn clear_while_the_bridges_are_down(world: &mut World) {
+    for bridge in &world.bridges {
+        bridge.process().kill();
+    }
+    let write_unwanted = |world: &mut World, count| {
+        world
+            .topics
+            .write(&TOPICS, count, NO_BAD_RECORD, "none", Transaction::None);
+    };
+    write_unwanted(world, 500);
+    world.run_contest_command(&["close", "matches"]).unwrap();
+    write_unwanted(world, 40);
+    world
+        .run_contest_command(&["clear", "matches", "--yes"])
+        .unwrap();
+
+    world.topics.ballots.clear();
+    write_ballots(world, &TOPICS, 30);
+    world.run_contest_command(&["open", "matches"]).unwrap();
+    write_ballots(world, &TOPICS, 30);
+    for bridge in &world.bridges {
+        bridge.process().restart();
+    }
+    world.await_model().await;
+
+    world.await_loss(1, DELETED + 500, false).await;
+    world
+        .run_contest_command(&["accept-loss", "matches", "--round", "1", "--yes"])
+        .unwrap();
+    world.await_loss(1, DELETED + 500, true).await;
+}
+
+/// The bridges wake up in the next round, and do not know it.
+async fn clear_an_open_contest(world: &mut World) {
+    for bridge in &world.bridges {
+        bridge.process().pause();
+    }
+    world
+        .topics
+        .write(&TOPICS, 90, NO_BAD_RECORD, "none", Transaction::None);
+    world
+        .run_contest_command(&["clear", "matches", "--yes"])
+        .unwrap();
+
+    world.topics.ballots.clear();
+    write_ballots(world, &TOPICS, 30);
+    for bridge in &world.bridges {
+        bridge.process().resume();
+    }
+    world.await_model().await;
+    world.await_loss(2, 90, false).await;
+
+    world.run_contest_command(&["close", "matches"]).unwrap();
+    world.await_loss(3, 0, true).await;
 }

@@ -130,6 +130,21 @@ impl World {
         assert_eq!(audit["counted"], self.topics.ballots.len(), "{audit}");
     }
 
+    /// Waits until the standings of a round lack this number of ballots, and are final or not.
+    pub async fn await_loss(&self, round: u32, lost: u64, is_final: bool) {
+        let path = format!("/contests/matches/standings?round={round}");
+        let has_loss = async || {
+            let text = fetch_text(&self.marea, &path).await?;
+            let standings: Value = serde_json::from_str(&text).unwrap();
+            if standings["lost"].as_u64().unwrap_or(0) == lost && standings["final"] == is_final {
+                Ok(())
+            } else {
+                Err(format!("expected {lost} lost ballots: {text}"))
+            }
+        };
+        self.require(until("the loss in the standings", WITHIN, has_loss).await);
+    }
+
     /// Returns the number of counted ballots.
     pub async fn read_counted(&self) -> Result<usize, String> {
         let audit = fetch_text(&self.marea, "/contests/matches/audit").await?;

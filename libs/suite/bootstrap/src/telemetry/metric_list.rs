@@ -259,7 +259,7 @@ pub const METRICS: &[Metric] = {
             "kafka_bridge_records_total",
             Counter,
             &["topic", "outcome"],
-            "Handled records by outcome: accepted, bad",
+            "Handled records by outcome: accepted, bad, left_out (of an earlier round)",
         ),
         metric(
             "kafka_bridge_unread_at_close_records",

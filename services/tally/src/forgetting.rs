@@ -1,6 +1,8 @@
-//! Removes a person from the log, the ledger, the counters and the audit log of a closed contest.
+//! Removes a person from the log, the ledger, the counters, the dead letters and the audit log of a closed contest.
 //!
 //! A record has the old and the new name until all of that is done, so any process can continue after a crash.
+
+mod dead_letters;
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,6 +14,7 @@ use contests::{
     api::ForgottenVoter,
     edition::parse_stored_name,
     forgetting::Forgetting,
+    gate::{ContestState, GateStep},
     spelling::{fold_case, normalized, stored_spellings},
 };
 use document::amounts::format_phrase;
@@ -20,7 +23,13 @@ use jiff::Timestamp;
 use task_model::api::AuditEntry;
 use tokio_util::sync::CancellationToken;
 
-use crate::{Stores, definitions::DefinitionCache, lease::WorkLease, rebuild::Rebuilder};
+use self::dead_letters::rewrite_dead_letters;
+use crate::{
+    Stores,
+    definitions::{CurrentContest, DefinitionCache},
+    lease::WorkLease,
+    rebuild::Rebuilder,
+};
 
 /// Interval of searches for voters that another process has not finished.
 const SEARCH_INTERVAL: Duration = Duration::from_mins(1);
@@ -106,6 +115,7 @@ impl VoterForgetter {
                 let names = list_names(&contest.definition, &pending.voter);
                 let voter = Forgetting::new(&revisions, names, &pending.pseudonym);
 
+                self.close_if_withdrawn(&contest).await?;
                 for round in contest.gate.round.list_up_to() {
                     let log_name = round.name_log(&pending.contest);
                     let logged = self.stores.ballots.forget_voter(&log_name, &voter).await?;
@@ -123,16 +133,20 @@ impl VoterForgetter {
                     }
                 }
 
+                let bus = &*self.context.bus;
+                forgotten.dead = rewrite_dead_letters(bus, pending, &voter).await?;
+
                 // The name of a voter may also be in the note of somebody else, but an address names one person.
                 let named = Forgetting::of_hidden_text(&revisions, &pending.voter);
                 if !named.searched_fields.is_empty()
-                    && (forgotten.logged == 0 || pending.voter.contains('@'))
+                    && (forgotten.logged + forgotten.dead == 0 || pending.voter.contains('@'))
                 {
                     for log_name in contest.list_log_names() {
                         forgotten.by_hidden_text +=
                             self.stores.ballots.forget_voter(&log_name, &named).await?;
                     }
                     forgotten.logged += forgotten.by_hidden_text;
+                    forgotten.dead += rewrite_dead_letters(bus, pending, &named).await?;
                 }
 
                 if forgotten.logged > 0 {
@@ -152,6 +166,33 @@ impl VoterForgetter {
             .remove_pending_voter(pending)
             .await?;
         Ok(forgotten)
+    }
+
+    /// Closes a contest that would otherwise take the voter's ballots again as soon as its file returns.
+    async fn close_if_withdrawn(&self, contest: &CurrentContest) -> anyhow::Result<()> {
+        let CurrentContest { definition, gate } = contest;
+        let now = Timestamp::now();
+        if !definition.must_know_voters()
+            || gate.state_at(&definition.open, now) != ContestState::Withdrawn
+        {
+            return Ok(());
+        }
+
+        // A command at the start of the schedule overrides that start.
+        let start = definition.open.from.filter(|from| *from > now);
+        let steps: Vec<GateStep> = std::iter::once(now)
+            .chain(start)
+            .map(|at| GateStep { open: false, at })
+            .collect();
+        let records = self.definitions.records.in_edition(gate.edition);
+        records
+            .change_gate(&definition.name, |gate| {
+                steps
+                    .iter()
+                    .try_for_each(|step| gate.add_command(*step, now))
+            })
+            .await?;
+        Ok(())
     }
 
     /// With corrections, ledger and counters contain each ballot with its voter.

@@ -94,7 +94,7 @@ pub async fn forget(client: &Client, name: &str, typed: &str, ui: &mut Ui) -> Co
         ))
         .hint("`{marea} audit-log` shows `contest.voter_forgotten` when it has finished"));
     };
-    if forgotten.logged == 0 {
+    if forgotten.logged + forgotten.dead == 0 {
         let hint = if definition.voters.is_jury {
             format!("`{{marea}} contest jury {name}` lists the judges")
         } else if definition.is_secret() {
@@ -111,7 +111,10 @@ pub async fn forget(client: &Client, name: &str, typed: &str, ui: &mut Ui) -> Co
     }
     ui.print_result(&forgotten, name, describe_forgotten(name, &forgotten))?;
 
-    if forgotten.logged == forgotten.by_hidden_text && forgotten.erased_fields.is_empty() {
+    if forgotten.by_hidden_text > 0
+        && forgotten.logged == forgotten.by_hidden_text
+        && forgotten.erased_fields.is_empty()
+    {
         return Err(
             Failure::failed("nothing was erased, because a tally uses each hidden field").hint(
                 format_args!(
@@ -168,6 +171,7 @@ fn describe_forgotten(
     ForgottenVoter {
         logged,
         by_hidden_text,
+        dead,
         erased_fields,
         counted_fields,
     }: &ForgottenVoter,
@@ -183,6 +187,12 @@ fn describe_forgotten(
         let ballots = format_phrase(*by_hidden_text, "ballot", "ballots");
         lines.push(format!(
             "found the text in a hidden field of {ballots} of {contest}"
+        ));
+    }
+    if *dead > 0 {
+        let ballots = format_count(*dead, "ballot");
+        lines.push(format!(
+            "found the person in {ballots} among the dead letters"
         ));
     }
     if !erased_fields.is_empty() {

@@ -50,6 +50,9 @@ pub struct ForgottenVoter {
     /// Those of them that had the text in a hidden field, and keep their voter; absent if there are none.
     #[serde(default, skip_serializing_if = "super::is_zero")]
     pub by_hidden_text: u64,
+    /// Ballots among the dead letters that named the person; absent if there are none.
+    #[serde(default, skip_serializing_if = "super::is_zero")]
+    pub dead: u64,
     /// Hidden fields whose values are erased.
     pub erased_fields: Vec<String>,
     /// Hidden fields whose values stay, because counts depend on them.

@@ -42,7 +42,7 @@ pub fn find_owner(method: &str, route: &str) -> Option<&'static str> {
     match first {
         "livez" | "readyz" | "metrics" | "internal" => None,
         "contests" => match (method, route.split('/').nth(3)) {
-            ("POST", Some("ballots" | "strikes"))
+            ("POST", Some("ballots" | "strikes" | "unread"))
             | ("PUT" | "DELETE", None)
             | (_, Some("gate" | "round" | "codes")) => Some("ingest"),
             _ => Some("tally"),

@@ -36,6 +36,13 @@ impl Definition {
     pub fn list_harm_to_voters(&self, earlier: &Self) -> Vec<Problem> {
         let mut problems = Vec::new();
         for name in &earlier.hidden {
+            // Standings have shown such a field, and withhold its ranking as long as it is hidden.
+            let is_ranked = earlier
+                .field_position(name)
+                .is_some_and(|field| earlier.counts_field(field));
+            if is_ranked {
+                continue;
+            }
             if self.shows_field(name) || (name == "voter" && !self.is_hidden(name)) {
                 let message = format!(
                     "the log would show the `{name}` of earlier ballots, which was hidden when they were cast; keep it \

@@ -110,3 +110,15 @@ fn only_a_schedule_that_ends_in_the_future_reopens_a_round() {
     assert!(until(2031).reopens_round(&until(2029), &Gate::default(), now));
     assert!(!until(2030).reopens_round(&until(2029), &Gate::default(), now));
 }
+
+#[test]
+fn a_stored_contest_that_ranks_a_hidden_field_can_show_it() {
+    let file = "name: a\ntitle: A\nkind: votes\nfields: {song: {type: string}}\ntallies: {songs: {by: [song]}}\n";
+    let stored = Definition::parse_canonical_json(&format!("{file}hidden: [song]")).unwrap();
+    assert!(
+        Definition::parse(file)
+            .unwrap()
+            .list_harm_to_voters(&stored)
+            .is_empty()
+    );
+}

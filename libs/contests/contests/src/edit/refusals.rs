@@ -54,6 +54,20 @@ impl Definition {
         problems
     }
 
+    /// Returns true if it shows a field that an earlier revision lacks. An even earlier one may have hidden that field.
+    pub fn shows_new_field(&self, earlier: &Self) -> bool {
+        let mut names = self.fields.iter().map(|field| &field.name);
+        names.any(|name| self.shows_field(name) && earlier.field_position(name).is_none())
+    }
+
+    /// Like [`Definition::list_harm_to_voters`], for the fields of an old revision that `earlier` has dropped.
+    pub fn list_harm_to_dropped(&self, earlier: &Self, old: &Self) -> Vec<Problem> {
+        let mut old = old.clone();
+        old.hidden
+            .retain(|name| name != "voter" && earlier.field_position(name).is_none());
+        self.list_harm_to_voters(&old)
+    }
+
     /// Returns true if a voter can count twice in a round that has forgotten the voter's name.
     pub fn must_know_voters(&self) -> bool {
         self.voters.corrections || self.voters.max_ballots.is_some()

@@ -48,7 +48,17 @@ impl ActiveContests {
         earlier: &Definition,
     ) -> Result<Vec<Problem>, blobs::Error> {
         let to_round = definition.list_harm_to_round(earlier);
-        let to_voters = definition.list_harm_to_voters(earlier);
+        let mut to_voters = definition.list_harm_to_voters(earlier);
+        if definition.shows_new_field(earlier) {
+            for revision in records.list_revisions(&definition.name).await? {
+                if to_voters.is_empty()
+                    && let Some(old) = records.read_definition(&definition.name, revision).await?
+                {
+                    to_voters = definition.list_harm_to_dropped(earlier, &old);
+                }
+            }
+        }
+
         let may_count_twice = definition.open != earlier.open
             && (definition.must_know_voters() || earlier.must_know_voters());
         if to_round.is_empty() && to_voters.is_empty() && !may_count_twice {

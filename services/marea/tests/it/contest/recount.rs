@@ -116,19 +116,15 @@ fn with_corrections_a_late_tally_counts_earlier_texts_but_no_hidden_values() {
     assert!(
         live.run("contest apply poll.yaml")
             .err
-            .contains("their field `party` was hidden")
+            .contains("would show the hidden field `party`")
     );
+
+    live.write("poll.yaml", file(", towns: {by: [town]}"));
+    ok(live.run("contest apply poll.yaml"));
     ok(live.run("vote poll talk=Waves town=Lima party=Right --voter bo"));
     live.wait_for("contest standings poll --tally towns -o csv", |ran| {
         ran.out == "place,town,count\n1,Lima,2\n"
     });
-    let parties = live.run("contest standings poll --tally parties -o csv");
-    assert_eq!(parties.out, "place,party,talk,count\n1,Right,Waves,1\n");
-    assert!(
-        parties.err.contains("1 earlier ballot is left out"),
-        "{}",
-        parties.err
-    );
 }
 
 #[test]
@@ -163,13 +159,13 @@ fn a_person_is_forgotten_by_the_text_of_a_hidden_field() {
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_and_the_views_say_which_earlier_ballots_are_left_out() {
     let live = Live::start(&[]);
-    let file = |tallies: &str| {
-        let fields = "{talk: {type: string}, mail: {type: string}}";
+    let file = |more: &str, tallies: &str| {
+        let fields = format!("{{talk: {{type: string}}, mail: {{type: string}}{more}}}");
         format!(
             "name: talks\ntitle: Talks\nkind: votes\nfields: {fields}\nhidden: [mail]\ntallies: {{{tallies}}}\n"
         )
     };
-    live.write("talks.yaml", file("talks: {by: [talk]}"));
+    live.write("talks.yaml", file("", "talks: {by: [talk]}"));
     ok(live.run("contest apply talks.yaml"));
     ok(live.run("vote talks talk=Tides mail=Ana@example.org"));
     live.wait_for("contest standings talks", |ran| ran.out.contains("Tides"));
@@ -179,10 +175,13 @@ async fn apply_and_the_views_say_which_earlier_ballots_are_left_out() {
             .contains("lacks hidden fields that ballots need: `mail`; add --with-hidden")
     );
 
-    live.write("talks.yaml", file("mails: {by: [mail]}"));
+    live.write(
+        "talks.yaml",
+        file(", town: {type: string}", "towns: {by: [town]}"),
+    );
     let applied = live.run("contest apply talks.yaml");
     assert!(applied.err.contains(
-        "earlier ballots are left out of this ranking, because their field `mail` was hidden"
+        "earlier ballots are left out of this ranking, because they lack the field `town`"
     ));
 
     let warning = "1 earlier ballot is left out";
@@ -195,7 +194,7 @@ async fn apply_and_the_views_say_which_earlier_ballots_are_left_out() {
     );
     for (path, text) in [
         ("/standings/talks", warning),
-        ("/standings/talks/tallies/mails", warning),
+        ("/standings/talks/tallies/towns", warning),
         ("/contests/talks/standings", warning),
         ("/standings/talks?view=screen", "left out"),
     ] {
@@ -207,4 +206,31 @@ async fn apply_and_the_views_say_which_earlier_ballots_are_left_out() {
         let page = answer.text().await.expect("a text");
         assert!(page.contains(text), "{path}: {page}");
     }
+}
+
+#[test]
+fn a_hidden_field_that_was_dropped_does_not_return_as_a_visible_one() {
+    let live = Live::start(&[]);
+    let apply = |mail: &str, hidden: &str| {
+        let fields = format!("fields: {{talk: {{type: string}}{mail}}}, hidden: [{hidden}]");
+        live.write(
+            "talks.yaml",
+            format!(
+                "{{name: talks, title: T, kind: votes, {fields}, tallies: {{t: {{by: [talk]}}}}}}"
+            ),
+        );
+        live.run("contest apply talks.yaml")
+    };
+    let mail = ", mail: {type: string}";
+    ok(apply(mail, "mail"));
+    ok(live.run("vote talks talk=Tides mail=ana@example.org"));
+    ok(apply("", ""));
+
+    let refused = apply(mail, "");
+    assert!(
+        refused.code != 0 && refused.err.contains("keep it in `hidden`"),
+        "{}",
+        refused.err
+    );
+    ok(apply(mail, "mail"));
 }

@@ -4,13 +4,14 @@
 //! _contests/<name>/current    _contests/<name>/<revision>    _contests/<name>/gates/<number>
 //! _contests/<name>/withdrawn    _contests/<name>/unvoted    _contests/<name>/revealed    _contests/<name>/rulings/<round>
 //! _accepted/<name>/<round>/<producer>[.ledger]    _accepted/<name>/<round>/loss    _forgetting/<name>/voter
+//! _contests/<name>/added/<digest>    _contests/<name>/unread/<round>/<digest>|accepted
 //! _casts/<name>/<round>/<tenant>/<number>
 //! _organized/<number>    _organized/snapshot
 //! ```
 //!
 //! `<name>` is a [stored name](contests::edition). Only `current`, `revealed`, `rulings`, the snapshot and the records in
-//! `_accepted` and `_casts` are replaced, and the changes in `_organized` that name a deleted contest. Of the other records,
-//! the first writer wins.
+//! `added`, `unread`, `_accepted` and `_casts` are replaced, and the changes in `_organized` that name a deleted contest.
+//! Of the other records, the first writer wins.
 
 mod accepted;
 mod catalog;

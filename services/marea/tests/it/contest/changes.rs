@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::live::Live;
-use crate::program::ok;
+use crate::program::{ADMIN, ok};
 
 fn write_file(live: &Live, keys: &str, rules: &str) {
     let file = format!(
@@ -194,7 +194,6 @@ async fn unread_records_keep_the_standings_from_being_final_until_the_organizer_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_token_for_the_ballots_of_the_contest_reports_unread_records() {
-    const ADMIN: &str = "an-administrator-token-for-this-test";
     let live = Live::start(&["--admin-token", ADMIN]);
     for tenant in ["club", "choir"] {
         ok(live.run_as(ADMIN, &format!("tenant set {tenant} --namespace {tenant}")));

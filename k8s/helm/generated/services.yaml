@@ -194,7 +194,7 @@ data:
       # Under the same path, `ingest` handles writes and `tally` handles reads.
       map "$request_method $uri" $contests {
         default tally;
-        ~^POST\ /contests/[^/]+/(ballots|strikes)/*$ ingest;
+        ~^POST\ /contests/[^/]+/(ballots|strikes|unread)/*$ ingest;
         ~^PUT\ /contests/[^/]+/(gate|round)/*$ ingest;
         ~^(PUT|DELETE)\ /contests/[^/]+/*$ ingest;
         ~^GET\ /contests/[^/]+/codes/*$ ingest;
@@ -264,7 +264,7 @@ data:
     }
 kind: ConfigMap
 metadata:
-  name: front-m5f2c2g55m
+  name: front-5tht45d57h
   namespace: "@namespace@"
 ---
 apiVersion: v1
@@ -1324,7 +1324,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: front-m5f2c2g55m
+          name: front-5tht45d57h
         name: configuration
       - emptyDir:
           sizeLimit: 64Mi

@@ -235,7 +235,7 @@ pub(crate) fn explain_absence(name: &str, absence: ContestAbsence) -> HttpError 
     }
 }
 
-fn foreign_contest(name: &str) -> HttpError {
+pub(crate) fn foreign_contest(name: &str) -> HttpError {
     HttpError::new(
         StatusCode::FORBIDDEN,
         "foreign-contest",

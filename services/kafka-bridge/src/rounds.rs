@@ -107,7 +107,8 @@ impl RoundFilter {
             RoundMark::Reached(edition, _) if edition < status.edition => {
                 (status.created, Round::FIRST)
             }
-            RoundMark::Reached(..) | RoundMark::Unknown => (None, Round::FIRST),
+            RoundMark::Unknown => (status.created, Round::FIRST),
+            RoundMark::Reached(..) => (None, Round::FIRST),
         };
         let mut ended_rounds = status.ended_rounds.clone();
         ended_rounds.retain(|end| end.round >= first_round);

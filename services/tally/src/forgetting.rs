@@ -151,7 +151,7 @@ impl VoterForgetter {
 
                 if forgotten.logged > 0 {
                     let records = self.context.contest_records().in_edition(edition);
-                    records.delete_casts(name).await?;
+                    records.erase_cast_digests(name).await?;
                 }
 
                 self.update_audit_log(name, pending, forgotten.logged)

@@ -12,7 +12,7 @@ mod heading;
 mod journal;
 pub(crate) mod notation;
 mod print;
-mod problems;
+pub(crate) mod problems;
 mod progress;
 pub(crate) mod records;
 mod refused;
@@ -277,9 +277,7 @@ async fn begin_cast(
     let BallotFile { file, expected, .. } = source;
     let previous = journal.compare_with_last_cast(file)?;
     if previous == PreviousCast::SameText && journal.cast.can_resume(options.rows) {
-        recorder
-            .record_start(journal, previous, options.rows)
-            .await?;
+        recorder.record_start(journal, previous, options).await?;
         return journal.resume(file, options.rows, options.rejected.is_some());
     }
 
@@ -311,9 +309,7 @@ async fn begin_cast(
         rows
     };
 
-    let digest = recorder
-        .record_start(journal, previous, options.rows)
-        .await?;
+    let digest = recorder.record_start(journal, previous, options).await?;
     journal.begin(file, &digest, rows)
 }
 

@@ -69,10 +69,16 @@ impl ContestRecords {
             || self.blobs.read_json(&key).await?.as_ref() == Some(cast))
     }
 
-    /// Deletes the casts of all rounds and tenants, whose digests could confirm a guess about a row.
-    pub async fn delete_casts(&self, name: &str) -> Result<(), Error> {
+    /// Erases the digests of the casts of all rounds and tenants. The casts stay, so that no file is taken for a new one.
+    pub async fn erase_cast_digests(&self, name: &str) -> Result<(), Error> {
         let prefix = format!("{CASTS}{}/", self.qualify(name)?);
-        self.blobs.delete_folder(&prefix).await
+        for entry in self.blobs.list(&prefix, None, usize::MAX).await? {
+            if let Some(mut cast) = self.blobs.read_json::<FileCast>(&entry.key).await? {
+                cast.rows.erase();
+                self.blobs.put_json(&entry.key, &cast).await?;
+            }
+        }
+        Ok(())
     }
 
     fn name_cast_folder(

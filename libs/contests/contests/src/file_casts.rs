@@ -58,8 +58,8 @@ pub enum AcceptedRows {
 pub struct RowDigests {
     /// Number of rows.
     pub count: usize,
-    /// Sum of their digests, modulo 2⁶⁴.
-    sum: u64,
+    /// Sum of their digests, modulo 2⁶⁴; null if the digests are erased.
+    sum: Option<u64>,
     /// Digests of up to 16 rows that occur once.
     singles: Vec<u64>,
     /// Digests of up to 16 runs of rows that occur once.
@@ -73,6 +73,8 @@ pub enum Overlap {
     Whole(Range<usize>),
     /// Too many rows for chance, but which ones is not known.
     Partial,
+    /// The digests of the cast are erased.
+    Unknown,
 }
 
 impl FileCast {
@@ -91,10 +93,17 @@ impl RowDigests {
     pub fn new(rows: &[u64]) -> Self {
         Self {
             count: rows.len(),
-            sum: add_digests(rows),
+            sum: Some(add_digests(rows)),
             singles: sample_unique(rows.iter().copied()),
             runs: sample_unique(digest_runs(rows)),
         }
+    }
+
+    /// Erases the digests, which could confirm a guess about a row.
+    pub fn erase(&mut self) {
+        self.sum = None;
+        self.singles.clear();
+        self.runs.clear();
     }
 }
 
@@ -127,7 +136,9 @@ pub fn find_overlaps<'c>(rows: &[u64], casts: &'c [FileCast]) -> Vec<(&'c FileCa
             found >= 2 && 2.0 * found as f64 > share * sample.len() as f64
         };
 
-        if let Some(range) = find_whole(rows, &cast.rows) {
+        if cast.rows.sum.is_none() && !rows.is_empty() {
+            overlaps.push((cast, Overlap::Unknown));
+        } else if let Some(range) = find_whole(rows, &cast.rows) {
             overlaps.push((cast, Overlap::Whole(range)));
         } else if has_most(&cast.rows.singles) || has_most(&cast.rows.runs) {
             overlaps.push((cast, Overlap::Partial));
@@ -141,7 +152,7 @@ fn find_whole(rows: &[u64], cast: &RowDigests) -> Option<Range<usize>> {
     let further = rows.len().checked_sub(cast.count)?;
     [0..cast.count, further..rows.len()]
         .into_iter()
-        .find(|range| add_digests(&rows[range.clone()]) == cast.sum)
+        .find(|range| Some(add_digests(&rows[range.clone()])) == cast.sum)
 }
 
 fn add_digests(rows: &[u64]) -> u64 {

@@ -38,7 +38,8 @@ pub const MAX_REQUESTED_ROWS: usize = 10_000;
 /// Number of rows on each side of a requested key, unless the request names one.
 pub const DEFAULT_NEIGHBORS: usize = 2;
 /// Says why a ranking is in [`Standings::withheld`], and how to get it.
-pub const WITHHELD_REASON: &str = "This ranking would show a hidden field. To publish it, take the field out of the contest's `hidden`.";
+pub const WITHHELD_REASON: &str = "This ranking would show a hidden field. Its owner can count the ballots of \
+    `contest export --with-hidden` in another contest. Taking the field out of `hidden` also shows it in the log.";
 
 /// Counters and totals of one or several slots, summed from ledger entries.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

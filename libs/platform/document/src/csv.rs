@@ -141,6 +141,17 @@ pub fn split_cells(text: &str, dialect: Dialect) -> Vec<String> {
     cells
 }
 
+/// Splits a row like [`split_cells`], and removes the apostrophes that [`escape_formula`] has added.
+pub fn read_cells(text: &str, dialect: Dialect) -> Vec<String> {
+    let mut cells = split_cells(text, dialect);
+    for cell in &mut cells {
+        if let Cow::Owned(original) = unescape_formula(cell) {
+            *cell = original;
+        }
+    }
+    cells
+}
+
 fn trim_cell(cell: &mut String) {
     if cell.trim().len() != cell.len() {
         *cell = cell.trim().to_owned();
@@ -203,13 +214,13 @@ fn looks_like_formula(text: &str) -> bool {
 }
 
 /// Puts an apostrophe before a text that a spreadsheet may run as a formula. Also after a semicolon, at which
-/// spreadsheets in many languages begin another cell. [`unescape_formula`] returns the original.
+/// spreadsheets in many languages begin another cell. [`read_cells`] returns the original.
 pub fn escape_formula(text: &str) -> Cow<'_, str> {
     edit_formulas(text, |part| format!("'{part}"))
 }
 
 /// Removes the apostrophes that [`escape_formula`] has added.
-pub fn unescape_formula(text: &str) -> Cow<'_, str> {
+fn unescape_formula(text: &str) -> Cow<'_, str> {
     if !text.contains('\'') {
         return text.into();
     }

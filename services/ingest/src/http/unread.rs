@@ -21,7 +21,11 @@ use jiff::Timestamp;
 use task_model::access::Scope;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::{active_contests::ActiveContest, admission::explain_absence, service::Ingest};
+use crate::{
+    active_contests::ActiveContest,
+    admission::{explain_absence, foreign_contest},
+    service::Ingest,
+};
 
 pub(super) fn routes(ingest: &Ingest) -> OpenApiRouter {
     OpenApiRouter::new()
@@ -108,13 +112,7 @@ fn require_source(caller: &Caller, contest: &ActiveContest) -> Result<(), HttpEr
         return Ok(());
     }
 
-    let name = &contest.definition.name;
-    let detail = format!("the contest `{name}` does not belong to your tenant");
-    Err(HttpError::new(
-        StatusCode::FORBIDDEN,
-        "foreign-contest",
-        detail,
-    ))
+    Err(foreign_contest(&contest.definition.name))
 }
 
 fn check_reports(

@@ -281,6 +281,7 @@ async fn a_ranking_says_which_ballots_it_cannot_count(mut harness: Harness) {
     harness
         .redefine(|contest| {
             add_total(contest);
+            contest["hidden"] = json!([]);
             contest["fields"]["town"] = json!({ "type": "string", "optional": true });
             contest["tallies"]["towns"] = json!({ "by": ["town"] });
             contest["voters"] = json!({ "max_ballots": 1 });

@@ -1,7 +1,7 @@
 //! Asks the server whether the rows of a file were cast before, and records the cast there. This covers casts that the
 //! journal does not know: those of a copy, on another computer, or before the journal was lost.
 
-use std::{ops::Range, time::Duration};
+use std::{borrow::Cow, ops::Range, time::Duration};
 
 use cli_base::{failure::Failure, ui::format_count};
 use client::{Client, Contest};
@@ -11,9 +11,12 @@ use sha2::{Digest as _, Sha256};
 use super::{
     BallotFile,
     file_rows::{FileRows, visit_rows},
-    journal::{Journal, PreviousCast, ballot_id, prefix},
+    journal::{Journal, PreviousCast, RowMatch, ballot_id, prefix},
 };
-use crate::{options::RowSelection, requests::cast_failure};
+use crate::{
+    options::{CastOptions, RowSelection},
+    requests::cast_failure,
+};
 
 /// Number of times that a cast is recorded, if other casts keep taking its number.
 const RECORD_ATTEMPTS: u32 = 100;
@@ -27,6 +30,8 @@ pub(super) struct CastRecorder<'a> {
     /// Line of the first of these rows.
     first_line: u64,
     recorded: Option<FileCast>,
+    /// True if the server may have accepted ballots under the recorded id before this run.
+    had_ballots: bool,
 }
 
 impl<'a> CastRecorder<'a> {
@@ -37,19 +42,21 @@ impl<'a> CastRecorder<'a> {
             rows: rows.without_id,
             first_line: rows.first_line,
             recorded: None,
+            had_ballots: false,
         }
     }
 
     /// Records that the cast begins or continues, and returns the digest with which its generated ids begin.
     ///
     /// # Errors
-    /// Fails if another cast had some of the rows, and `chosen` does not settle which of them count.
+    /// Fails if another cast had some of the rows, and the options do not settle which of them count.
     pub(super) async fn record_start(
         &mut self,
         journal: &Journal,
         previous: PreviousCast,
-        chosen: Option<RowSelection>,
+        options: &CastOptions,
     ) -> Result<String, Failure> {
+        let is_other_file = options.other_ballots || options.rows == Some(RowSelection::All);
         let file = self.source.file;
         let usual_digest = if previous == PreviousCast::SameText {
             journal.last_digest()
@@ -76,20 +83,27 @@ impl<'a> CastRecorder<'a> {
                 .rposition(|cast| cast.id == journal.id_prefix());
             let mut number = casts.last().map_or(1, |last| last.number + 1);
 
-            // Casts before the journal's last one were compared when that began.
-            let unknown = &casts[own.map_or(0, |own| own + 1)..];
             let mut repeat = Repeat::Nothing;
-            if chosen != Some(RowSelection::All) {
-                repeat = self.find_repeat(unknown, previous, chosen)?;
+            if !is_other_file {
+                // A cast that continues was compared with the earlier ones when it began.
+                let first = match (own, previous) {
+                    (Some(own), PreviousCast::SameText) => own + 1,
+                    _ => 0,
+                };
+                let known = journal.list_cast_ids()?;
+                let mut unknown = casts[first..].to_vec();
+                unknown.retain(|cast| !known.contains(&cast.id));
+                repeat = self.find_repeat(&unknown, journal, previous, options.rows)?;
             }
 
             let mut digest = usual_digest.to_owned();
             if previous == PreviousCast::SameText {
                 number = own.map_or(number, |own| casts[own].number);
-            } else if let Repeat::SameIds(cast) = repeat {
-                number = cast.number;
+            } else if let Repeat::SameIds(earlier) = repeat {
+                number = earlier;
             } else if casts.iter().any(|cast| cast.id == prefix(&digest))
-                || (previous == PreviousCast::Nothing && self.is_logged(contest, chosen).await?)
+                || (previous == PreviousCast::Nothing
+                    && self.is_logged(contest, options.rows, is_other_file).await?)
             {
                 // Ballots with the ids of the other cast would be dropped as duplicates.
                 digest = hex::encode(Sha256::digest(format!("{digest} {number}")));
@@ -105,6 +119,9 @@ impl<'a> CastRecorder<'a> {
                 Err(error) if error.has_code("other-cast") => continue,
                 answer => answer.map_err(cast_failure)?,
             }
+            self.had_ballots = casts
+                .iter()
+                .any(|stored| stored.number == number && stored.accepted != AcceptedRows::None);
             self.recorded = Some(cast);
 
             if let Repeat::Rows(earlier, range) = repeat {
@@ -114,7 +131,7 @@ impl<'a> CastRecorder<'a> {
                         rows.push((row.line, row.content));
                     }
                 })?;
-                journal.adopt_cast(&earlier.id, rows.get(range).unwrap_or_default())?;
+                journal.adopt_cast(&earlier, rows.get(range).unwrap_or_default())?;
             }
             return Ok(digest);
         }
@@ -128,6 +145,7 @@ impl<'a> CastRecorder<'a> {
     pub(super) async fn record_end(self, accepted: AcceptedRows) {
         if let (Some(contest), Some(cast)) = (self.source.expected.contest, self.recorded)
             && accepted != cast.accepted
+            && !(accepted == AcceptedRows::None && self.had_ballots)
         {
             let client = self.client.clone().retry_for(Duration::ZERO);
             let ended = FileCast { accepted, ..cast };
@@ -139,13 +157,20 @@ impl<'a> CastRecorder<'a> {
     }
 
     /// Finds the rows that other casts had, or fails if the user has to decide.
-    fn find_repeat<'c>(
+    fn find_repeat(
         &self,
-        casts: &'c [FileCast],
+        casts: &[FileCast],
+        journal: &Journal,
         previous: PreviousCast,
         chosen: Option<RowSelection>,
-    ) -> Result<Repeat<'c>, Failure> {
-        let overlaps = find_overlaps(&self.rows, casts);
+    ) -> Result<Repeat, Failure> {
+        let has_journal = !casts.is_empty() && journal.has_generated_ids()?;
+        let rows = if has_journal {
+            Cow::Owned(self.list_new_rows(journal)?)
+        } else {
+            Cow::Borrowed(&self.rows)
+        };
+        let overlaps = find_overlaps(&rows, casts);
         let Some((latest, overlap)) = overlaps.last() else {
             return Ok(Repeat::Nothing);
         };
@@ -158,9 +183,9 @@ impl<'a> CastRecorder<'a> {
         let repeat = match overlap {
             Overlap::Whole(range) if previous == PreviousCast::Nothing && is_within(range) => {
                 if latest.accepted == AcceptedRows::All {
-                    Repeat::Rows(latest, range.clone())
+                    Repeat::Rows(latest.id.clone(), range.clone())
                 } else if overlaps.len() == 1 && latest.id == prefix(&self.source.file.digest) {
-                    Repeat::SameIds(latest)
+                    Repeat::SameIds(latest.number)
                 } else {
                     Repeat::Nothing
                 }
@@ -169,31 +194,53 @@ impl<'a> CastRecorder<'a> {
         };
 
         let advice = match &repeat {
-            Repeat::Nothing => "put that cast's journal (FILE.marea-cast) next to this file, or cast only the new rows from a file of their own".to_owned(),
+            Repeat::Nothing => {
+                "take them out of this file, or use that cast's journal (FILE.marea-cast)"
+                    .to_owned()
+            }
             _ if chosen == Some(RowSelection::New) => return Ok(repeat),
-            Repeat::Rows(_, range) if range.len() == self.rows.len() => "they count already".to_owned(),
+            Repeat::Rows(_, range) if range.len() == self.rows.len() => {
+                "they count already".to_owned()
+            }
             Repeat::Rows(_, range) => {
-                format!("add `--rows new` to cast only the rest ({})", format_count(self.rows.len() - range.len(), "row"))
+                format!(
+                    "add `--rows new` to cast only the rest ({})",
+                    format_count(self.rows.len() - range.len(), "row")
+                )
             }
             Repeat::SameIds(_) => "add `--rows new` to finish that cast".to_owned(),
         };
         let shared = match overlap {
-            Overlap::Whole(_) => "all rows",
-            Overlap::Partial => "many rows",
+            Overlap::Whole(_) => "has all rows",
+            Overlap::Partial => "has many rows",
+            Overlap::Unknown => "cannot be compared, because a voter was forgotten, with the rows",
         };
         let finding = format!(
-            "has {shared} of a file that was cast before ({})",
+            "{shared} of a file that was cast before ({})",
             format_count(latest.rows.count, "row")
         );
-        Err(self.refuse(&finding, &advice))
+        Err(self.refuse(&finding, &advice, has_journal))
     }
 
-    /// Returns true if the log has the first ballot of a file with the same bytes, and the user counts all rows again.
+    /// Returns the rows that the journal does not list.
+    fn list_new_rows(&self, journal: &Journal) -> Result<Vec<u64>, Failure> {
+        let mut earlier = journal.load_earlier_rows()?;
+        let mut rows = Vec::new();
+        for row in &self.rows {
+            if journal.match_row(&mut earlier, row.cast_signed())? == RowMatch::New {
+                rows.push(*row);
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Returns true if the log has the first ballot of a file with the same bytes, and the user says that this is another one.
     /// The server has no record of old casts.
     async fn is_logged(
         &self,
         contest: &Contest,
         chosen: Option<RowSelection>,
+        is_other_file: bool,
     ) -> Result<bool, Failure> {
         let id = ballot_id(&prefix(&self.source.file.digest), self.first_line);
         let client = self.client.clone().retry_for(Duration::ZERO);
@@ -202,28 +249,35 @@ impl<'a> CastRecorder<'a> {
             // The token may allow casting but not reading, and ballots are accepted while the log is down.
             Err(_) => false,
         };
-        match chosen {
-            None if is_logged => Err(self.refuse(
+        if is_logged && !is_other_file && chosen.is_none() {
+            return Err(self.refuse(
                 "was cast before",
                 "add `--rows new` to cast what is missing",
-            )),
-            _ => Ok(is_logged && chosen == Some(RowSelection::All)),
+                false,
+            ));
         }
+        Ok(is_logged && is_other_file)
     }
 
-    fn refuse(&self, finding: &str, advice: &str) -> Failure {
+    fn refuse(&self, finding: &str, advice: &str, has_journal: bool) -> Failure {
         let file = self.source.file.path().display();
+        // `--rows all` would count the journal's rows again.
+        let option = if has_journal {
+            "--other-ballots"
+        } else {
+            "--rows all"
+        };
         Failure::usage(format!("{file} {finding}; nothing was sent")).hint(format_args!(
-            "if these are the same ballots, {advice}. If they are other ballots, add `--rows all`"
+            "if these are the same ballots, {advice}. If they are other ballots, add `{option}`"
         ))
     }
 }
 
 /// How a cast avoids counting the rows of another one again.
-enum Repeat<'c> {
+enum Repeat {
     Nothing,
-    /// It skips these rows, which that cast got accepted.
-    Rows(&'c FileCast, Range<usize>),
-    /// It sends all rows under the ids of that cast.
-    SameIds(&'c FileCast),
+    /// It skips these rows, which the cast with this id got accepted.
+    Rows(String, Range<usize>),
+    /// It sends all rows under the ids of the cast with this number.
+    SameIds(u32),
 }

@@ -6,7 +6,7 @@ use cli_base::failure::Failure;
 use contests::{Definition, FieldValue, decimal::parse_grouped};
 use document::{
     amounts::choose_form,
-    csv::{Dialect, Row, SEPARATORS, declared_separator, read_row, split_cells},
+    csv::{Dialect, Row, SEPARATORS, declared_separator, read_cells, read_row},
 };
 
 use self::failures::{duplicate_column, missing_heading, unknown_columns};
@@ -171,7 +171,7 @@ fn guess_separator(rows: &[Row]) -> &'static [u8] {
         };
         let widths: Vec<usize> = rows
             .iter()
-            .map(|row| split_cells(&String::from_utf8_lossy(&row.text), dialect).len())
+            .map(|row| read_cells(&String::from_utf8_lossy(&row.text), dialect).len())
             .collect();
         let count_equal = |width: &usize| widths.iter().filter(|other| *other == width).count();
         let common = widths
@@ -253,7 +253,7 @@ impl HeadingCandidate {
         };
         let readings = separators.iter().map(|separator| {
             let dialect = Dialect::of_heading(&text, separator);
-            let names = split_cells(&text, dialect);
+            let names = read_cells(&text, dialect);
             let mut columns: Vec<Column> = names
                 .iter()
                 .map(|name| expected.find_column(name))
@@ -291,7 +291,7 @@ impl HeadingCandidate {
     /// Returns true if another row would be a ballot below this heading, so that skipping it could lose one. A single
     /// cell above several columns is a title.
     fn reads_ballot(&self, other: &Self, definition: Option<&Definition>) -> bool {
-        let cells = split_cells(&other.text(), self.dialect);
+        let cells = read_cells(&other.text(), self.dialect);
         if other.is_comment()
             || cells.iter().filter(|cell| !cell.is_empty()).count() < self.known.min(2)
         {

@@ -1,7 +1,6 @@
 //! Reads the ballots of a file one by one.
 
 use std::{
-    borrow::Cow,
     collections::HashMap,
     fmt,
     io::{self, BufRead, BufReader, Read as _},
@@ -9,7 +8,7 @@ use std::{
 
 use cli_base::{failure::Failure, report};
 use contests::export::ExportedRow;
-use document::csv::{read_row, remove_byte_order_mark, split_cells, unescape_formula};
+use document::csv::{read_cells, read_row, remove_byte_order_mark};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Value, value::RawValue};
 
@@ -309,18 +308,14 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
     if text.trim_ascii() == heading.text.trim_ascii() {
         return None;
     }
-    let cells = split_cells(&String::from_utf8_lossy(text), heading.dialect);
+    let cells = read_cells(&String::from_utf8_lossy(text), heading.dialect);
     let mut fields = Fields::new();
     let mut exported = Fields::new();
-    for (at, mut cell) in cells
+    for (at, cell) in cells
         .into_iter()
         .enumerate()
         .filter(|(_, cell)| !cell.is_empty())
     {
-        if let Cow::Owned(original) = unescape_formula(&cell) {
-            cell = original;
-        }
-
         match heading.columns.get(at) {
             Some(Column::Field(name)) => {
                 fields.insert(name.clone(), cell.into());

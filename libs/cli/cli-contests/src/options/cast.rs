@@ -22,6 +22,9 @@ pub struct CastOptions {
     /// Rows to cast if the file, or one with the same rows, was cast before.
     #[arg(long, value_enum, value_name = "WHICH")]
     pub rows: Option<RowSelection>,
+    /// Cast the selected rows even if another file had equal ones, because they are other people's ballots.
+    #[arg(long)]
+    pub other_ballots: bool,
     /// Write refused rows to this new file, to be corrected and cast.
     #[arg(long, value_name = "FILE")]
     pub rejected: Option<PathBuf>,
@@ -29,7 +32,7 @@ pub struct CastOptions {
     #[arg(long)]
     pub keep_ids: bool,
     /// Send nothing: print the valid ballots as NDJSON, with the names and values of the contest.
-    #[arg(long, conflicts_with_all = ["rows", "rejected", "keep_ids"])]
+    #[arg(long, conflicts_with_all = ["rows", "other_ballots", "rejected", "keep_ids"])]
     pub print: bool,
 }
 

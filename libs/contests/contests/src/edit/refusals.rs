@@ -36,10 +36,15 @@ impl Definition {
     pub fn list_harm_to_voters(&self, earlier: &Self) -> Vec<Problem> {
         let mut problems = Vec::new();
         for name in &earlier.hidden {
-            // Standings have shown such a field, and withhold its ranking as long as it is hidden.
-            let is_ranked = earlier
-                .field_position(name)
-                .is_some_and(|field| earlier.counts_field(field));
+            // Such a ranking is withheld while its field is hidden. Standings have shown the keys of rows, and a secret
+            // vote has no other way to its result.
+            let is_ranked = earlier.field_position(name).is_some_and(|field| {
+                let is_key = earlier
+                    .tallies
+                    .iter()
+                    .any(|tally| tally.by.contains(&field));
+                is_key || (earlier.is_secret() && earlier.counts_field(field))
+            });
             if is_ranked {
                 continue;
             }

@@ -122,3 +122,45 @@ fn a_correction_under_a_used_id_is_not_dropped_in_silence() {
     ));
     assert_eq!(live.rank(3), ["1,Luna,2", "2,Slo,1"]);
 }
+
+#[test]
+fn rows_that_are_merged_from_an_earlier_file_count_only_on_request() {
+    let live = Live::with_contest(SONGS);
+    ok(cast(&live, "paper.csv", "song\nMar\n", ""));
+    ok(cast(&live, "all.csv", "song\nLuna\nSol\n", ""));
+
+    let merged = "song\nLuna\nSol\nMar\n";
+    let message = expect_stop(
+        cast(&live, "all.csv", merged, "--rows new"),
+        "`--other-ballots`",
+    );
+    assert!(!message.contains("--rows all"), "{message}");
+    ok(cast(&live, "all.csv", merged, "--rows new --other-ballots"));
+
+    // Rows that the journal lists are no sign of a repeat.
+    ok(cast(
+        &live,
+        "all.csv",
+        &format!("{merged}Rio\n"),
+        "--rows new",
+    ));
+    assert_eq!(live.rank(5), ["1,Mar,2", "2,Luna,1", "2,Rio,1", "2,Sol,1"]);
+}
+
+#[test]
+fn after_a_voter_is_forgotten_no_file_is_taken_for_a_new_one() {
+    let live = Live::with_contest(SONGS);
+    ok(cast(
+        &live,
+        "votes.csv",
+        "voter,song\nana,Luna\nbo,Sol\n",
+        "",
+    ));
+    for command in ["close fair", "forget fair --voter ana", "open fair"] {
+        ok(live.run(&format!("contest {command}")));
+    }
+    expect_stop(
+        cast(&live, "copy.csv", "voter,song\nbo,Sol\n", ""),
+        "cannot be compared",
+    );
+}

@@ -10,11 +10,15 @@ use axum::{
 use bootstrap::HttpError;
 use contests::api::BallotRow;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use tokio::sync::Semaphore;
 
 use super::{LogSearch, query::MAX_LIMIT};
 
 /// Number of ballots per part of the response.
 const BALLOTS_PER_PART: usize = 1_000;
+
+/// Limits how many logs of several pages are sorted at once, because each keeps its different ballots in memory.
+static LONG_LOGS: Semaphore = Semaphore::const_new(2);
 
 /// Reads a whole log, and counts equal ballots.
 struct BallotSorter {
@@ -32,6 +36,15 @@ pub(super) async fn list_anonymously(mut search: LogSearch) -> Result<Response, 
     };
     // An error on the first page gets its status. A later one aborts the response.
     sorter.add_page().await?;
+    let mut permit = None;
+    if sorter.search.query.cursor.is_some() {
+        let busy = "too many long logs of secret votes are being read; try again in a moment";
+        permit = Some(
+            LONG_LOGS
+                .try_acquire()
+                .map_err(|_| HttpError::unavailable(busy))?,
+        );
+    }
 
     let parts = stream::try_unfold(Some(sorter), |sorter| async move {
         let Some(mut sorter) = sorter else {
@@ -44,7 +57,11 @@ pub(super) async fn list_anonymously(mut search: LogSearch) -> Result<Response, 
         sorter.add_page().await?;
         Ok::<_, HttpError>(Some((stream::iter([" ".to_owned()]).boxed(), Some(sorter))))
     });
-    let parts = parts.map_err(|error| std::io::Error::other(error.detail().to_owned()));
+    let parts = parts.map_err(move |error| {
+        // The permit lasts as long as the response.
+        let _permit = &permit;
+        std::io::Error::other(error.detail().to_owned())
+    });
     let body = Body::from_stream(
         parts
             .map_ok(|part| part.map(Ok::<_, std::io::Error>))

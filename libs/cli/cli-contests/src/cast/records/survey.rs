@@ -3,7 +3,7 @@
 use std::{collections::HashMap, io};
 
 use cli_base::failure::Failure;
-use document::csv::{read_row, split_cells};
+use document::csv::{read_cells, read_row};
 
 use crate::cast::{
     columns::{Column, ExpectedColumns},
@@ -61,7 +61,7 @@ pub(super) fn survey_table(
             continue;
         }
 
-        let cells = split_cells(&String::from_utf8_lossy(&row.text), heading.dialect);
+        let cells = read_cells(&String::from_utf8_lossy(&row.text), heading.dialect);
         if is_first && is_second_header(&cells) {
             heading.second_line = Some(row.line);
         } else {

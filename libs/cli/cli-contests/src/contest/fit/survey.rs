@@ -236,8 +236,7 @@ impl FileSurvey {
 
     /// Returns the file and the line of a kept row.
     pub fn locate_row(&self, row: usize) -> String {
-        let separator = if self.is_array { ", ballot " } else { ":" };
-        format!("{}{separator}{}", self.path, self.lines[row])
+        crate::cast::problems::describe_position(self.path.as_ref(), self.is_array, self.lines[row])
     }
 
     /// Returns the cells of a kept row in these columns.

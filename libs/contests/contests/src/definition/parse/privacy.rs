@@ -4,9 +4,6 @@ use document::{Reader, YamlMap};
 
 use super::super::{BallotField, Definition, is_contest_name};
 
-/// Maximum number of tenants in `access.readers`.
-const MAX_READERS: usize = 100;
-
 pub(super) fn read_hidden_names(
     reader: &mut Reader,
     map: &YamlMap<'_>,
@@ -67,12 +64,6 @@ pub(super) fn read_readers(reader: &mut Reader, root: &YamlMap<'_>) -> Vec<Strin
     };
 
     let items = reader.list(at).unwrap_or_default();
-    if items.len() > MAX_READERS {
-        let message = format!("expected at most {MAX_READERS} tenants");
-        reader.report_problem(at, "too_many", message);
-        return vec![];
-    }
-
     let mut readers = Vec::new();
     for at in &items {
         match reader.text(at) {

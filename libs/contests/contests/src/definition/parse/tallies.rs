@@ -236,8 +236,8 @@ fn read_order(
     match measure {
         Measure::Best(field) if fields[field].is_duration => return Order::Ascending,
         Measure::Sum(field) | Measure::Average(field) if fields[field].is_duration => {
-            let message = "the longest time wins; add `order: ascending` for the shortest, or `order: descending`";
-            reader.report_warning(tally, "unclear_order", message);
+            let message = "expected `order: ascending` if the shortest time wins, or `order: descending` for the longest";
+            reader.report_problem(tally, "unclear_order", message);
         }
         _ => {}
     }

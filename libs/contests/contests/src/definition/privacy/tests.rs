@@ -65,7 +65,7 @@ fn readers_are_names_of_tenants_and_survive_storing() {
         Ok(definition)
     );
 
-    let too_many = format!("{:?}", Vec::from_iter((0..101).map(|n| format!("t{n}"))));
+    let too_many = format!("{:?}", Vec::from_iter((0..33).map(|n| format!("t{n}"))));
     for invalid in ["['*']", "[Grafana]", "grafana", &too_many] {
         assert!(parse(invalid).is_err(), "{invalid}");
     }

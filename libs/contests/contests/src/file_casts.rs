@@ -2,7 +2,7 @@
 //!
 //! The server keeps a few digests of each cast. They show whether another file begins or ends with the same rows, in any
 //! order, and whether it has many of the rows that occur only once. In a file of plain votes every row recurs, so runs
-//! of consecutive rows are compared as well.
+//! of consecutive rows are compared as well: long ones anywhere in the file, and short ones at the same positions.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -23,6 +23,8 @@ pub const CAST_ID_DIGITS: usize = 32;
 const MAX_SAMPLED: usize = 16;
 /// Number of rows in a run. Files with two choices share many such runs by chance only above ten million rows.
 const RUN_ROWS: usize = 24;
+/// Maximum number of short runs that are compared by their position.
+const MAX_BLOCKS: usize = 32;
 /// Odd factor of the rolling digest of a run.
 const RUN_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
@@ -64,6 +66,8 @@ pub struct RowDigests {
     singles: Vec<u64>,
     /// Digests of up to 16 runs of rows that occur once.
     runs: Vec<u64>,
+    /// Digests of up to 32 evenly spread runs of 2 to 4 rows.
+    blocks: Vec<u64>,
 }
 
 /// What a file shares with an earlier cast.
@@ -85,6 +89,7 @@ impl FileCast {
             && self.id.bytes().all(|byte| byte.is_ascii_hexdigit())
             && self.rows.count > 0
             && self.rows.singles.len().max(self.rows.runs.len()) <= MAX_SAMPLED
+            && self.rows.blocks.len() <= MAX_BLOCKS
     }
 }
 
@@ -96,6 +101,7 @@ impl RowDigests {
             sum: Some(add_digests(rows)),
             singles: sample_unique(rows.iter().copied()),
             runs: sample_unique(digest_runs(rows)),
+            blocks: digest_blocks(rows, rows.len()),
         }
     }
 
@@ -104,6 +110,7 @@ impl RowDigests {
         self.sum = None;
         self.singles.clear();
         self.runs.clear();
+        self.blocks.clear();
     }
 }
 
@@ -140,7 +147,10 @@ pub fn find_overlaps<'c>(rows: &[u64], casts: &'c [FileCast]) -> Vec<(&'c FileCa
             overlaps.push((cast, Overlap::Unknown));
         } else if let Some(range) = find_whole(rows, &cast.rows) {
             overlaps.push((cast, Overlap::Whole(range)));
-        } else if has_most(&cast.rows.singles) || has_most(&cast.rows.runs) {
+        } else if has_most(&cast.rows.singles)
+            || has_most(&cast.rows.runs)
+            || has_most_blocks(rows, &cast.rows)
+        {
             overlaps.push((cast, Overlap::Partial));
         }
     }
@@ -153,6 +163,31 @@ fn find_whole(rows: &[u64], cast: &RowDigests) -> Option<Range<usize>> {
     [0..cast.count, further..rows.len()]
         .into_iter()
         .find(|range| Some(add_digests(&rows[range.clone()])) == cast.sum)
+}
+
+/// Returns true if two thirds of a cast's blocks are at the same positions of a file, as after corrections.
+fn has_most_blocks(rows: &[u64], cast: &RowDigests) -> bool {
+    let blocks = digest_blocks(rows, cast.count);
+    let found = blocks
+        .iter()
+        .zip(&cast.blocks)
+        .filter(|(own, earlier)| own == earlier)
+        .count();
+    found >= 2 && 3 * found >= 2 * cast.blocks.len()
+}
+
+/// Returns the digests of the blocks at the positions that they have in a file of `count` rows.
+fn digest_blocks(rows: &[u64], count: usize) -> Vec<u64> {
+    let length = (count / MAX_BLOCKS).clamp(2, 4);
+    let blocks = (count / length).min(MAX_BLOCKS);
+    (0..blocks)
+        .map_while(|block| rows.get(block * (count / blocks)..)?.get(..length))
+        .map(|block| {
+            block.iter().fold(0, |digest: u64, row| {
+                digest.wrapping_mul(RUN_FACTOR).wrapping_add(*row)
+            })
+        })
+        .collect()
 }
 
 fn add_digests(rows: &[u64]) -> u64 {

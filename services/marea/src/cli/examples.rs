@@ -294,7 +294,7 @@ Examples:
   marea cast bands.csv --encoding windows-1252
 
 The journal FILE.marea-cast next to the file lists the rows that each server has accepted.
-Without it, casting a corrected file counts all of its rows again.";
+The server also recognizes the rows of an earlier cast; `cast` then stops, and says which option to add.";
 
 const SCALING: &str = "\
 Examples:

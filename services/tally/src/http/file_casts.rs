@@ -64,7 +64,7 @@ pub async fn put_cast(
 ) -> Result<StatusCode, HttpError> {
     let (records, round) = admit_sender(&tally, &caller, &name, asked.round).await?;
     if !cast.is_valid() {
-        let detail = "expected a number from 1, an id of 32 hexadecimal digits, some rows, and samples of at most 16";
+        let detail = "expected a number from 1, an id of 32 hexadecimal digits, some rows, and samples within their limits";
         return Err(HttpError::bad_request("invalid-json", detail));
     }
 

@@ -1,10 +1,10 @@
 //! Digests the rows of a file before any is sent, and refuses ballots that their ids would make duplicates.
 
-use cli_base::{CommandResult, failure::Failure};
+use cli_base::{CommandResult, failure::Failure, ui::escape_controls};
 
 use super::{
-    BallotFile, content::digest_content, journal::Journal, problems::describe_position,
-    send::own_id, unreadable, values,
+    BallotFile, content::digest_content, journal::Journal, notation::needs_decimal_mark,
+    problems::describe_position, send::own_id, unreadable, values,
 };
 
 /// A valid ballot of a file.
@@ -29,7 +29,8 @@ pub(super) struct FileRows {
     is_array: bool,
 }
 
-/// Calls `visit` for each valid ballot. Returns true if the file is a JSON array.
+/// Calls `visit` for each valid ballot. Returns true if the file is a JSON array. Fails at a number that has two
+/// meanings, because the option that settles it concerns the whole file.
 pub(super) fn visit_rows(
     source: BallotFile<'_>,
     mut visit: impl FnMut(RowDigest),
@@ -39,14 +40,24 @@ pub(super) fn visit_rows(
         .next()
         .map_err(|e| unreadable(source.file.path(), &e))?
     {
-        if let Some(Ok(ballot)) = record.ballot
-            && let Ok(ballot) = values::convert(source.expected.contest, ballot)
-        {
-            visit(RowDigest {
+        let Some(ballot) = record.ballot else {
+            continue;
+        };
+        match ballot.and_then(|ballot| values::convert(source.expected.contest, ballot)) {
+            Ok(ballot) => visit(RowDigest {
                 id: own_id(&ballot),
                 line: record.line,
                 content: digest_content(&ballot),
-            });
+            }),
+            Err(problem)
+                if source.expected.decimal_mark.is_none() && needs_decimal_mark(&problem) =>
+            {
+                let place = describe_position(source.file.path(), records.is_array(), record.line);
+                return Err(Failure::usage(escape_controls(&format!(
+                    "{place}: {problem}; nothing was sent"
+                ))));
+            }
+            Err(_) => {}
         }
     }
     Ok(records.is_array())

@@ -17,6 +17,11 @@ use crate::options::DecimalMark;
 pub const DECIMAL_MARK_ADVICE: &str =
     "name the file's decimal mark with --decimal-mark point or --decimal-mark comma";
 
+/// Returns true if the problem of a row has that advice.
+pub fn needs_decimal_mark(problem: &str) -> bool {
+    problem.contains(DECIMAL_MARK_ADVICE)
+}
+
 /// Units of the numbers in a column.
 #[derive(Debug, Clone, Default)]
 pub struct UnitSurvey {

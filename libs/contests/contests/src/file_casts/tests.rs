@@ -64,6 +64,19 @@ fn a_file_is_recognized_after_an_edit_in_the_middle() {
 }
 
 #[test]
+fn plain_votes_are_recognized_after_a_typo_is_corrected_in_several_rows() {
+    for (count, typos) in [(7, 1), (30, 3), (100, 3), (10_000, 300)] {
+        let corrected = generate_rows(1, count, 3);
+        let mut earlier = corrected.clone();
+        for typo in 0..typos {
+            earlier[(digest(typo.to_string()) % count as u64) as usize] = 1;
+        }
+        let found = compare(&earlier, AcceptedRows::Unknown, &corrected);
+        assert_eq!(found, Some(Overlap::Partial), "{count} rows");
+    }
+}
+
+#[test]
 fn other_votes_for_the_same_choices_are_another_file() {
     for seed in 0..50 {
         for (count, different) in [(400, 6), (5_000, 5), (300, 10_000)] {

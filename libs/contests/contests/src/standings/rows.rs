@@ -88,6 +88,12 @@ impl Fraction {
                 .is_some_and(|needed| self.count < i64::from(needed))
     }
 
+    /// Returns the number of values that a row must be compared by before its value. Where the lowest sum wins, a row with
+    /// fewer stages would otherwise lead.
+    pub(super) fn count_stages(self, tally: &Tally) -> Option<i64> {
+        (tally.is_sum_with_minimum() && tally.order == Order::Ascending).then_some(self.count)
+    }
+
     pub(super) fn compare(self, other: Self) -> Ordering {
         let scale = |one: Self, by: Self| i128::from(one.numerator) * i128::from(by.denominator);
         scale(self, other).cmp(&scale(other, self))

@@ -68,6 +68,7 @@ impl SortedTally {
             .map(|one| TallyValues::read(definition, one, &fields, counters))
             .collect();
         let mut rows = list_rows(definition, tally, &fields, &columns);
+        let count_stages = |row: &SortedRow| row.value?.count_stages(tally);
         let compare = |one: &SortedRow, other: &SortedRow| {
             let then = tallies[1..].iter().zip(one.then.iter().zip(&other.then));
             let mut orders =
@@ -75,6 +76,7 @@ impl SortedTally {
             let own = one
                 .group
                 .cmp(&other.group)
+                .then_with(|| count_stages(other).cmp(&count_stages(one)))
                 .then_with(|| compare_values(one.value, other.value, tally.order));
             own.then_with(|| {
                 orders

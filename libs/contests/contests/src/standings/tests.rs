@@ -233,8 +233,16 @@ fn a_sum_of_too_few_values_has_no_place() {
         "1/Ana/11:00 /Bo/4:00"
     );
 
+    assert_eq!(
+        rank_tour(
+            "sum: time, order: ascending, min_ballots: 1",
+            "Ana=5:00 Ana=6:00 Bo=4:00"
+        ),
+        "1/Ana/11:00 2/Bo/4:00"
+    );
+
     let [none, two, three] = ["", ", min_ballots: 2", ", min_ballots: 3"]
-        .map(|minimum| define_tour(&format!("sum: time{minimum}")));
+        .map(|minimum| define_tour(&format!("sum: time, order: ascending{minimum}")));
     assert_eq!(two.find_redefined_tally(&none), Some("all"));
     assert_eq!(three.find_redefined_tally(&two), None);
 }

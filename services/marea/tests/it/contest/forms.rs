@@ -16,18 +16,14 @@ fn unclear_thousands_are_refused_and_decimal_commas_are_read() {
         "farm;eggs;kilos\nHill;31.000;1\nMill;6;0,1\nMill;4;0.2\nPond;9;12,75\n",
     );
     let ran = live.run("cast fair.csv");
-    assert_eq!(
-        (ran.code, ran.out.as_str()),
-        (1, "accepted 3, rejected 1\n"),
-        "{}",
-        ran.err
-    );
+    assert_eq!((ran.code, ran.out.as_str()), (2, ""), "{}", ran.err);
     assert!(
         ran.err.contains("fair.csv:2: eggs:") && ran.err.contains("thousands separators"),
         "{}",
         ran.err
     );
-    assert_eq!(live.rank(3), ["1,Pond,12.75", "2,Mill,0.30"]);
+    ok(live.run("cast fair.csv --decimal-mark comma"));
+    assert_eq!(live.rank(4), ["1,Pond,12.75", "2,Hill,1.00", "3,Mill,0.30"]);
 
     // Another cell shows that the comma is the decimal mark.
     live.write(

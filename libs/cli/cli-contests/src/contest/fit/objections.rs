@@ -11,8 +11,11 @@ use super::{
     survey::{FileSurvey, RowGroups},
 };
 
-/// Marks of somebody without a result. Others, such as `NC`, may be a state or initials.
-const UNFINISHED_MARKS: [&str; 7] = ["DNF", "DNS", "DNQ", "DSQ", "DQ", "Retired", "Disqualified"];
+/// Marks of somebody without a result, also within a longer text. Others, such as `NC`, may be a state or initials.
+const UNFINISHED_MARKS: [&str; 5] = ["dnf", "dns", "dnq", "dsq", "dq"];
+/// Whole remarks with the same meaning, in the languages of the voting pages.
+const UNFINISHED_REMARKS: &str = "retired disqualified abandoned withdrawn withdrew cut didnotfinish didnotstart \
+    retirado retirada descalificado descalificada abandono";
 /// Seconds of the shortest time that may be minutes and seconds which a spreadsheet has taken for hours and minutes.
 const MIN_MISREAD_TIME: f64 = 10.0 * 3_600.0;
 /// Factor between such a time and the longest other one.
@@ -132,6 +135,17 @@ fn check_hours(survey: &FileSurvey, column: &ColumnSurvey) -> CommandResult {
     Ok(())
 }
 
+/// Returns true for a cell such as `Did not finish`, `D.N.F.` or `Bo (DNF)`.
+fn marks_unfinished(cell: &str) -> bool {
+    let text = cell.to_lowercase().replace('.', "");
+    let words: Vec<&str> = text
+        .split(|character: char| !character.is_alphanumeric())
+        .collect();
+    let whole = words.concat();
+    words.iter().any(|word| UNFINISHED_MARKS.contains(word))
+        || UNFINISHED_REMARKS.split(' ').any(|remark| remark == whole)
+}
+
 /// Fails if a row has a mark such as `DNF` beside a value with which it would beat somebody.
 fn check_unfinished(
     file: &ExaminedFile<'_>,
@@ -143,11 +157,6 @@ fn check_unfinished(
     let remarks = [Role::Text, Role::Detail, Role::Place]
         .map(|role| file.list_columns(role))
         .concat();
-    let is_mark = |cell: &str| {
-        UNFINISHED_MARKS
-            .iter()
-            .any(|mark| mark.eq_ignore_ascii_case(cell))
-    };
     let sign = if order.is_descending() { -1.0 } else { 1.0 };
 
     let mut worst_finisher = f64::NEG_INFINITY;
@@ -162,7 +171,7 @@ fn check_unfinished(
         match remarks
             .iter()
             .map(|other| &survey.columns[*other])
-            .find(|other| is_mark(other.read_cell(row)))
+            .find(|other| marks_unfinished(other.read_cell(row)))
         {
             Some(remark) => unfinished.push((row, remark, sign * number)),
             None => worst_finisher = worst_finisher.max(sign * number),

@@ -295,9 +295,14 @@ impl Places {
             places.heading
         );
         let heading = quote_text(&places.heading);
+        let by_places = if places.find_type(ColumnUse::Other).is_numeric() {
+            format!(", rank by the places (--best {heading})")
+        } else {
+            String::new()
+        };
         let hint = format!(
-            "choose another column or order (--lowest, --highest), rank by the places (--best {heading}), or leave them \
-             out: --ignore-column {heading}"
+            "choose another column or order (--lowest, --highest){by_places}, or empty the values of those without a \
+             place. If the places are wrong, leave them out: --ignore-column {heading}"
         );
         Err(Failure::usage(escape_controls(&message)).hint(escape_controls(&hint)))
     }

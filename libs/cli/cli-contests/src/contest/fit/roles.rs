@@ -16,6 +16,8 @@ const NAME_PART_WORDS: &str =
     "first last given family firstname lastname forename surname nombre apellido apellidos";
 /// Those who give scores.
 const GIVER_WORDS: &str = "from judge juez jury jurado voter votante";
+/// What people have voted for.
+const CHOICE_WORDS: &str = "vote voto choice eleccion opcion";
 /// Scores of which the highest wins.
 const SCORE_WORDS: &str = "points puntos pts total score puntaje puntuacion goals goles votes votos grade nota \
     calificacion mark";
@@ -164,6 +166,10 @@ impl ColumnSurvey {
 
     pub fn has_part_of_name(&self) -> bool {
         self.has_word(NAME_PART_WORDS)
+    }
+
+    pub fn has_choice_word(&self) -> bool {
+        self.has_word(CHOICE_WORDS)
     }
 
     pub fn has_givers(&self) -> bool {

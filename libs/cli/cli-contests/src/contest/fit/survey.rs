@@ -24,7 +24,10 @@ use crate::{
 /// Number of rows whose cells are kept to compare rankings. Enough for any ranking with one row per ballot.
 pub const MAX_KEPT_ROWS: usize = 2 * MAX_TALLY_KEYS;
 /// Labels of the row that adds up a spreadsheet.
-const TOTAL_WORDS: [&str; 7] = [
+const TOTAL_WORDS: [&str; 10] = [
+    "average",
+    "mean",
+    "promedio",
     "total",
     "totals",
     "totales",

@@ -381,3 +381,25 @@ fn every_key_of_the_file_gets_a_row() {
         [30_000]
     );
 }
+
+#[test]
+fn remarks_and_headings_keep_the_wrong_row_from_winning() {
+    for remark in ["Did not finish", "Abandoned", "DNF (lap 2)", "D.N.F."] {
+        let table =
+            format!("Name,Time,Status\nAna,41:03,Finished\nBo,12:45,{remark}\nCy,39:10,Finished\n");
+        assert_stops(&table, "--by Name --best Time", "would get it a place");
+    }
+    assert_stops(
+        "Name,Time\nAna,41:03\nBo (DNF),12:45\nCy,39:10\n",
+        "",
+        "would get it a place",
+    );
+    assert_stops(
+        "Name,Time\nAna,41:03\nCy,39:11\nAverage,40:07\n",
+        "",
+        "looks like a total",
+    );
+
+    let votes = "Name,Vote\nAna,Luna\nBo,Sol\nCy,Luna\nAna,Luna\nDi,Sol\n";
+    assert_ranks(votes, "", "Luna 3, Sol 2");
+}

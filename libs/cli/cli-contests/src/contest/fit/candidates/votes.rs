@@ -68,11 +68,13 @@ impl ExaminedFile<'_> {
                 && (column.has_repeats() || self.has_lists(*position))
         });
 
-        // A column with a single value ranks nothing, and dates are seldom the question.
+        // A column with a single value ranks nothing, dates are seldom the question, and voters never are.
         columns.sort_by_key(|column| {
             (
                 self.column(*column).count_different() == 1,
                 self.roles[*column] != Role::Text,
+                self.column(*column).has_givers(),
+                !self.column(*column).has_choice_word(),
             )
         });
         columns

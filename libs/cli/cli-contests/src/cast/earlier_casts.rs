@@ -1,7 +1,7 @@
 //! Asks the server whether the rows of a file were cast before, and records the cast there. This covers casts that the
 //! journal does not know: those of a copy, on another computer, or before the journal was lost.
 
-use std::{borrow::Cow, ops::Range, time::Duration};
+use std::{ops::Range, time::Duration};
 
 use cli_base::{failure::Failure, ui::format_count};
 use client::{Client, Contest};
@@ -93,7 +93,8 @@ impl<'a> CastRecorder<'a> {
                 let known = journal.list_cast_ids()?;
                 let mut unknown = casts[first..].to_vec();
                 unknown.retain(|cast| !known.contains(&cast.id));
-                repeat = self.find_repeat(&unknown, journal, previous, options.rows)?;
+                let own_number = own.map_or(0, |own| casts[own].number);
+                repeat = self.find_repeat(&unknown, journal, own_number, previous, options.rows)?;
             }
 
             let mut digest = usual_digest.to_owned();
@@ -161,16 +162,16 @@ impl<'a> CastRecorder<'a> {
         &self,
         casts: &[FileCast],
         journal: &Journal,
+        own_number: u32,
         previous: PreviousCast,
         chosen: Option<RowSelection>,
     ) -> Result<Repeat, Failure> {
         let has_journal = !casts.is_empty() && journal.has_generated_ids()?;
-        let rows = if has_journal {
-            Cow::Owned(self.list_new_rows(journal)?)
+        let overlaps = if has_journal {
+            self.compare_new_rows(casts, journal, own_number)?
         } else {
-            Cow::Borrowed(&self.rows)
+            find_overlaps(&self.rows, casts)
         };
-        let overlaps = find_overlaps(&rows, casts);
         let Some((latest, overlap)) = overlaps.last() else {
             return Ok(Repeat::Nothing);
         };
@@ -195,7 +196,7 @@ impl<'a> CastRecorder<'a> {
 
         let advice = match &repeat {
             Repeat::Nothing => {
-                "take them out of this file, or use that cast's journal (FILE.marea-cast)"
+                "take them out of this file, or use the journal (FILE.marea-cast) of that cast"
                     .to_owned()
             }
             _ if chosen == Some(RowSelection::New) => return Ok(repeat),
@@ -222,8 +223,13 @@ impl<'a> CastRecorder<'a> {
         Err(self.refuse(&finding, &advice, has_journal))
     }
 
-    /// Returns the rows that the journal does not list.
-    fn list_new_rows(&self, journal: &Journal) -> Result<Vec<u64>, Failure> {
+    /// Returns the casts that may have had rows which the journal does not list. `own_number` is that of its last cast.
+    fn compare_new_rows<'c>(
+        &self,
+        casts: &'c [FileCast],
+        journal: &Journal,
+        own_number: u32,
+    ) -> Result<Vec<(&'c FileCast, Overlap)>, Failure> {
         let mut earlier = journal.load_earlier_rows()?;
         let mut rows = Vec::new();
         for row in &self.rows {
@@ -231,7 +237,14 @@ impl<'a> CastRecorder<'a> {
                 rows.push(*row);
             }
         }
-        Ok(rows)
+
+        let mut overlaps = find_overlaps(&rows, casts);
+        if !rows.is_empty() {
+            // Somebody else may have cast a later version of the whole file.
+            let later = casts.partition_point(|cast| cast.number <= own_number);
+            overlaps.extend(find_overlaps(&self.rows, &casts[later..]));
+        }
+        Ok(overlaps)
     }
 
     /// Returns true if the log has the first ballot of a file with the same bytes, and the user says that this is another one.

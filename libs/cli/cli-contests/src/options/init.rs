@@ -59,9 +59,10 @@ pub struct RankingOptions {
     /// The highest value wins.
     #[arg(long, requires = "from", conflicts_with = "lowest")]
     pub highest: bool,
-    /// Number of values that a sum or an average needs for a place.
+    /// Number of values that a sum or an average needs for a place. With 0, the lowest sum wins even with fewer
+    /// values, as for penalties.
     #[arg(long, value_name = "N", requires = "from", conflicts_with_all = ["best", "count"])]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    #[arg(value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
     pub min_ballots: Option<u32>,
 }
 

@@ -115,7 +115,7 @@ fn with_corrections_a_late_tally_counts_earlier_texts_but_no_hidden_values() {
     );
     assert!(
         live.run("contest apply poll.yaml")
-            .err
+            .out
             .contains("would show the hidden field `party`")
     );
 
@@ -228,7 +228,7 @@ fn a_hidden_field_that_was_dropped_does_not_return_as_a_visible_one() {
 
     let refused = apply(mail, "");
     assert!(
-        refused.code != 0 && refused.err.contains("keep it in `hidden`"),
+        refused.code != 0 && refused.out.contains("keep it in `hidden`"),
         "{}",
         refused.err
     );

@@ -185,7 +185,7 @@ fn write_tally(tally: &FittedTally, fields: &[FittedField<'_>]) -> String {
     } else if matches!(measured, Some(FittingType::Duration { .. })) {
         keys += ", order: descending";
     }
-    if let Some(count) = ranking.min_ballots {
+    if let Some(count @ 1..) = ranking.min_ballots {
         _ = write!(keys, ", min_ballots: {count}");
     }
     if let Some(other) = &tally.then {

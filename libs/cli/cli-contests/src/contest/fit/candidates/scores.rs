@@ -197,7 +197,12 @@ impl ExaminedFile<'_> {
     ) -> Vec<Candidate> {
         let most = groups.iter().map(Vec::len).max().unwrap_or(1);
         let full = groups.iter().filter(|rows| rows.len() == most).count();
-        if candidate.order.is_descending() || candidate.min_ballots.is_some() || most == 1 {
+        // The first stage of a race has one time per row, and others follow.
+        let is_stage = matches!(candidate.measure, Measure::Sum(_)) && column.has_times();
+        if candidate.order.is_descending()
+            || candidate.min_ballots.is_some()
+            || (most == 1 && !is_stage)
+        {
             return vec![candidate];
         }
 
@@ -209,7 +214,7 @@ impl ExaminedFile<'_> {
             && (full == groups.len() || (column.has_times() && 2 * full >= groups.len()));
         match candidate.measure {
             Measure::Sum(_) if is_series => vec![needing(most)],
-            Measure::Sum(_) => vec![needing(most), needing(1)],
+            Measure::Sum(_) => vec![needing(most), needing(0)],
             Measure::Average(_)
                 if column.has_times() && self.survey.is_complete() && full == groups.len() =>
             {

@@ -35,7 +35,7 @@ fn options_choose_the_ranking() {
     assert_stops(SEASON, "--by Driver --sum Team", "`Red` is no number");
     assert_stops(
         SEASON,
-        "--by Driver --sum Points --lowest --min-ballots 1",
+        "--by Driver --sum Points --lowest --min-ballots 0",
         "contradicts",
     );
 }
@@ -183,6 +183,14 @@ fn nobody_wins_without_finishing() {
     for last in ["", "Bo,2,DNF\n", "Bo,2,\n", "Bo,2,0:00:00\n"] {
         assert_ranks(&format!("{tour}{last}"), options, "Ana 11:00, (Bo 4:00)");
     }
+
+    let first_stage = fit_with("stage.csv", "Rider,Time\nAna,5:00\nBo,4:00\n", options);
+    assert!(
+        first_stage
+            .expect("a contest")
+            .text
+            .contains("min_ballots: 1")
+    );
 
     let faults = "Rider,Faults\nAna,1\nAna,4\nBo,4\n";
     assert_stops(faults, "--sum Faults --lowest", "--min-ballots 2");

@@ -196,7 +196,7 @@ fn nobody_wins_without_finishing() {
     assert_stops(faults, "--sum Faults --lowest", "--min-ballots 2");
     assert_ranks(
         faults,
-        "--sum Faults --lowest --min-ballots 1",
+        "--sum Faults --lowest --min-ballots 0",
         "Bo 4, Ana 5",
     );
 

@@ -54,7 +54,7 @@ use crate::{TallyService, definitions::CurrentContest, verdicts::judge_by};
         ("of.round" = Option<u32>, Query, description = "Number of a round, from 1. Default: the current one. `round` has the same effect, unless the contest has a field of that name.", nullable = false),
         ("with.hidden" = Option<bool>, Query, description = "`true` adds hidden fields and voters, and a line to the audit log. Needs the scope `admin`, or `contests` for a contest of the token's tenant. Not in a secret vote.", nullable = false),
         ("cursor" = Option<String>, Query, description = "Value of `next` from the previous page.", nullable = false),
-        ("limit" = Option<u16>, Query, description = "Rows per page, 1 to 1000. Default: 50.", nullable = false),
+        ("limit" = Option<u16>, Query, description = "Rows per page, 1 to 1000. Default: 50. A secret vote ignores it, and refuses it above 1000 ballots.", nullable = false),
     ),
     responses(
         (status = 200, description = "One page of the log.", body = LogPage),
@@ -73,6 +73,7 @@ pub async fn list_ballots(
     let (current, role) = find_readable(&tally.0.definitions, &caller, &name).await?;
 
     let stored = current.definition.clone();
+    let has_limit = parameters.iter().any(|(name, _)| name == "limit");
     let with_hidden = asks_for_hidden(&parameters)?;
     let definition = if with_hidden {
         caller.require_organizer()?;
@@ -107,7 +108,7 @@ pub async fn list_ballots(
         verdict,
     };
     if definition.is_secret() {
-        return secret::list_anonymously(search).await;
+        return secret::list_anonymously(search, has_limit).await;
     }
     Ok(Json(search.read_page(&definition).await?).into_response())
 }

@@ -30,11 +30,14 @@ const COMMON_COLUMNS: [&str; 4] = ["id", "voter", "time", "verdict"];
 pub async fn log(client: &Client, options: &BallotLogOptions, ui: &mut Ui) -> CommandResult {
     let escapes_formulas = choose_escaping(options.formulas, options.output.is_csv())?;
     let definition = read_definition(client, &options.contest).await?;
-    if definition.as_ref().is_some_and(Definition::is_secret) {
+    let is_secret = definition.as_ref().is_some_and(Definition::is_secret);
+    if is_secret {
         refuse_revealing_options(options, ui)?;
     }
     let filters = list_filters(options, definition.as_ref());
     let mut pages = Pages::new(client, &options.contest, filters, options.limit());
+    pages.is_secret = is_secret;
+
     if options.output.is_csv() {
         let Some(definition) = &definition else {
             return print_csv(&mut pages, None, escapes_formulas, ui).await;
@@ -154,6 +157,7 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
     }
 
     let mut pages = Pages::new(client, &options.contest, parameters, usize::MAX);
+    pages.is_secret = definition.as_ref().is_some_and(Definition::is_secret);
     pages.check = definition.as_ref().map(ExportCheck::new);
 
     match options.format {

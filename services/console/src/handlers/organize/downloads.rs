@@ -77,6 +77,7 @@ pub async fn send_ballots(
         client: reader.client,
         name,
         round: asked.round,
+        page_size: (!definition.is_secret()).then_some(PAGE_SIZE),
     };
     let first = log.read_page(None).await?;
     let heading = format!(
@@ -114,13 +115,15 @@ struct LogReader {
     client: Client,
     name: String,
     round: Option<Round>,
+    /// `None` for a secret vote, which has one page.
+    page_size: Option<&'static str>,
 }
 
 impl LogReader {
     async fn read_page(&self, cursor: Option<&str>) -> Result<LogPage, Error> {
         let round = self.round.map(|round| round.to_string());
         let given = [
-            ("limit", Some(PAGE_SIZE)),
+            ("limit", self.page_size),
             ("cursor", cursor),
             (ROUND_PARAMETER, round.as_deref()),
         ];

@@ -85,7 +85,9 @@ pub async fn check_codes(platform: &Platform, codes: usize) {
             })
     };
     until("the audit settles", TIMEOUT, settled).await.unwrap();
-    let rows = platform.list_rows("coded").await.unwrap();
+    let read_log = || platform.get_json(tally, "coded/ballots");
+    let log = until("the log", TIMEOUT, read_log).await.unwrap();
+    let rows = log["ballots"].as_array().unwrap();
     let counted: Vec<&Value> = rows
         .iter()
         .filter(|row| row["verdict"] == "counted")

@@ -328,9 +328,7 @@ async fn the_api_links_no_id_or_time_of_a_secret_vote_to_a_choice() {
         )
         .await;
 
-    let (_, text) = award
-        .get("/contests/award/ballots?limit=1", &award.owner)
-        .await;
+    let (_, text) = award.get("/contests/award/ballots", &award.owner).await;
     let page: Value = serde_json::from_str(&text).expect("JSON");
     let ballots = page["ballots"].as_array().expect("a list");
     assert_eq!((ballots.len(), &page["next"]), (2_501, &Value::Null));
@@ -339,6 +337,13 @@ async fn the_api_links_no_id_or_time_of_a_secret_vote_to_a_choice() {
         ballots[2_500],
         json!({"verdict": "counted", "fields": {"name": BALLOT_TEXTS[0]}})
     );
+
+    let exported = ok(award.live.run_as(&award.owner, "contest export award"));
+    assert_eq!(exported.lines().count(), 2_501);
+    let (_, table) = award
+        .get("/organize/contests/award/ballots.csv", &award.owner)
+        .await;
+    assert_eq!(table.lines().count(), 2_502);
 
     let (_, by_id) = award
         .get("/contests/award/ballots?id=b-1", &award.owner)
@@ -349,6 +354,7 @@ async fn the_api_links_no_id_or_time_of_a_secret_vote_to_a_choice() {
     );
     for query in [
         "since=2020-01-01T00:00:00Z",
+        "limit=1000",
         "id=b-1&name=Zenobia",
         "with.hidden=true",
     ] {

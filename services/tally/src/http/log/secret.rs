@@ -28,7 +28,10 @@ struct BallotSorter {
 }
 
 /// Responds with one page that has all ballots. Several pages would show which ballots were cast at about the same time.
-pub(super) async fn list_anonymously(mut search: LogSearch) -> Result<Response, HttpError> {
+pub(super) async fn list_anonymously(
+    mut search: LogSearch,
+    has_limit: bool,
+) -> Result<Response, HttpError> {
     search.query.limit = MAX_LIMIT;
     let mut sorter = BallotSorter {
         search,
@@ -38,6 +41,11 @@ pub(super) async fn list_anonymously(mut search: LogSearch) -> Result<Response, 
     sorter.add_page().await?;
     let mut permit = None;
     if sorter.search.query.cursor.is_some() {
+        // A client that cuts the page at its limit would take the rest for missing.
+        if has_limit {
+            let detail = "a secret vote has one page with all ballots; leave it out, or upgrade the command line";
+            return Err(HttpError::invalid_parameter("limit", detail));
+        }
         let busy = "too many long logs of secret votes are being read; try again in a moment";
         permit = Some(
             LONG_LOGS

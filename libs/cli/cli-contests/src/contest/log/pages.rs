@@ -22,6 +22,8 @@ pub struct Pages<'a> {
     left: usize,
     cursor: Option<String>,
     has_ended: bool,
+    /// True for a secret vote, whose log has one page of any size.
+    pub is_secret: bool,
     /// Completes and checks the ballots of an export.
     pub check: Option<ExportCheck<'a>>,
 }
@@ -41,6 +43,7 @@ impl<'a> Pages<'a> {
             left: limit,
             cursor: None,
             has_ended: false,
+            is_secret: false,
             check: None,
         }
     }
@@ -73,7 +76,9 @@ impl<'a> Pages<'a> {
             .iter()
             .map(|(k, v)| (k.as_str(), v.as_str()))
             .collect();
-        query.push(("limit", &limit));
+        if !self.is_secret {
+            query.push(("limit", &limit));
+        }
         query.extend(self.cursor.as_deref().map(|cursor| ("cursor", cursor)));
         let answer = self
             .client
@@ -82,7 +87,6 @@ impl<'a> Pages<'a> {
             .ballots(self.contest, &query)
             .await;
         let mut page = check_answer(self.client, self.contest, answer).await?;
-        // A secret vote has one page, whatever its size.
         page.ballots.truncate(self.left);
         self.has_ended = page.next.is_none();
         self.cursor = page.next;

@@ -150,7 +150,7 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
             ui,
         );
     }
-    let row_numbers = RowNumbers::find(&file, format, &expected)?;
+    let row_numbers = RowNumbers::find(&file, format, &expected, records.id_column())?;
     if let Some(numbers) = row_numbers.as_ref().filter(|_| !options.keep_ids)
         && !continues_last_cast(&journal, &file, format, &expected)?
     {

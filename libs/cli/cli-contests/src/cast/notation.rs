@@ -22,6 +22,11 @@ pub fn needs_decimal_mark(problem: &str) -> bool {
     problem.contains(DECIMAL_MARK_ADVICE)
 }
 
+/// Returns true for a small whole number, which has no unit and one meaning. Most cells are such.
+fn is_plain_number(cell: &str) -> bool {
+    (1..=9).contains(&cell.len()) && cell.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 /// Units of the numbers in a column.
 #[derive(Debug, Clone, Default)]
 pub struct UnitSurvey {
@@ -84,6 +89,10 @@ pub struct NotationSurvey {
 impl NotationSurvey {
     /// Looks at a trimmed cell.
     pub fn add_cell(&mut self, cell: &str) {
+        if is_plain_number(cell) {
+            self.units.has_bare_number |= cell.bytes().any(|digit| digit != b'0');
+            return;
+        }
         if cell.is_empty() || decimal::is_missing_mark(cell) {
             return;
         }
@@ -216,6 +225,9 @@ impl Notations {
             let (Value::String(cell), Some(notation)) = (value, self.find_notation(name)) else {
                 continue;
             };
+            if is_plain_number(cell) {
+                continue;
+            }
 
             let text = decimal::remove_unit(cell.trim(), notation.unit.as_deref());
             let (number, unit) =

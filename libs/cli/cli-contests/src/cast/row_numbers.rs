@@ -28,23 +28,18 @@ pub struct RowNumbers {
 }
 
 impl RowNumbers {
-    /// Returns the column if the file has one.
+    /// Returns the column if the file has one. `id_column` is the heading of its ids.
     pub fn find(
         file: &TextFile,
         format: FileFormat,
         expected: &ExpectedColumns<'_>,
+        id_column: Option<&str>,
     ) -> Result<Option<Self>, Failure> {
-        if format != FileFormat::Csv {
-            return Ok(None);
-        }
-        let mut records = Records::open(file, format, expected)?;
-        let Some(column) = records
-            .id_column()
-            .filter(|name| *name != "id")
-            .map(str::to_owned)
-        else {
+        let Some(column) = id_column.filter(|name| *name != "id").map(str::to_owned) else {
             return Ok(None);
         };
+
+        let mut records = Records::open(file, format, expected)?;
         let mut numbers = Vec::new();
         while let Some(record) = records.next().map_err(|e| unreadable(file.path(), &e))? {
             let Some(Ok(ballot)) = &record.ballot else {

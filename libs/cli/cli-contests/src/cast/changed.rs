@@ -11,6 +11,7 @@ use super::{
     content::digest_content,
     journal::{Journal, RowMatch},
     records::Records,
+    send::own_id,
     unreadable, values,
 };
 use crate::options::RowSelection;
@@ -89,13 +90,13 @@ pub(super) async fn refuse_corrected_rows(
     let Some(contest) = source.expected.contest else {
         return Ok(());
     };
+    let definition = source.expected.definition();
+    if definition.is_some_and(|definition| definition.voters.corrections) {
+        return Ok(());
+    }
+
     let path = source.file.path();
-    let found = compare_rows(path, source.open()?, Some(contest), journal)?;
-    let replaces_ballots = source
-        .expected
-        .definition()
-        .is_some_and(|definition| definition.voters.corrections);
-    if found.new_without_id == 0 || replaces_ballots {
+    if compare_rows(path, source.open()?, Some(contest), journal)?.new_without_id == 0 {
         return Ok(());
     }
 
@@ -188,7 +189,7 @@ fn compare_rows(
         let Ok(ballot) = ballot.and_then(|ballot| values::convert(contest, ballot)) else {
             continue;
         };
-        let lacks_id = ballot.get("id").is_none_or(serde_json::Value::is_null);
+        let lacks_id = own_id(&ballot).is_none();
         found.without_id += usize::from(lacks_id);
         match journal.match_row(&mut earlier, digest_content(&ballot))? {
             RowMatch::Accepted(_) => found.accepted_before += 1,

@@ -265,7 +265,7 @@ impl<'a> CastRecorder<'a> {
         if is_logged && !is_other_file && chosen.is_none() {
             return Err(self.refuse(
                 "was cast before",
-                "add `--rows new` to cast what is missing",
+                "add `--rows new` to cast the remaining rows",
                 false,
             ));
         }

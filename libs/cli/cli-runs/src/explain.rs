@@ -4,6 +4,7 @@ use cli_base::{
     CommandResult,
     failure::Failure,
     options::OutputFormat,
+    report,
     ui::{Ui, escape_controls},
 };
 use piece_engine::{
@@ -11,7 +12,7 @@ use piece_engine::{
     sources::OwnOutputs,
 };
 use pieces::{
-    Piece, Record,
+    Piece, RawText, Record,
     format::{format_count, format_time},
     local::RunFolder,
     results::{LoggedStep, find_piece},
@@ -40,7 +41,7 @@ pub fn run(options: &ExplainOptions, ui: &mut Ui) -> CommandResult {
             escape_controls(&label)
         ))
     })?;
-    let inspector = RunInspector::open(&folder, OwnOutputs::find([folder.locate_state()]))?;
+    let inspector = RunInspector::open(&folder, OwnOutputs::find([folder.locate_state()]), &[])?;
     let paths = inspector.explain_piece(&piece, &record);
     let commit = inspector.find_commit(&record);
     let answer = json!({
@@ -143,16 +144,24 @@ fn name_use(usage: PathUse) -> &'static str {
     }
 }
 
-/// Returns a warning if the same command would change the results of a run, or of a run that it continues.
-pub(crate) fn describe_outdated(
+/// Fails if the same command would change the results of a run, or of a run that it continues.
+pub(crate) fn refuse_outdated(
     name: &str,
     folder: &RunFolder,
     own: &OwnOutputs,
-) -> Result<Option<String>, Failure> {
+    ignored: &[RawText],
+) -> CommandResult {
     let mut step = (name.to_owned(), folder.clone());
     let mut outdated = None;
     for _ in 0..MAX_STEPS {
-        let inspector = RunInspector::open(&step.1, own.clone())?;
+        let inspector = RunInspector::open(&step.1, own.clone(), ignored)?;
+        if let Some(change) = inspector.find_other_variables()? {
+            report!(
+                "warning: --from: since the run `{}`, {change}; unless the steps differ on purpose, repeat its command",
+                step.0
+            );
+        }
+
         let earlier = inspector
             .find_earlier_run()
             .and_then(|name| Some((name.to_owned(), find_local_run(name).ok()?)));
@@ -174,8 +183,20 @@ pub(crate) fn describe_outdated(
         };
         step = earlier;
     }
-    Ok(outdated.map(|(step, change)| {
-        let later = if step == name { String::new() } else { format!(", and then the steps up to `{name}`") };
-        format!("--from: the run `{step}` is outdated, because {change}; repeat its command{later}, which `{{marea}} status {step}` shows")
-    }))
+
+    let Some((step, change)) = outdated else {
+        return Ok(());
+    };
+    let later = if step == name {
+        String::new()
+    } else {
+        format!(", and then the steps up to `{name}`")
+    };
+    let message = format!(
+        "--from: the run `{step}` is outdated, because {}",
+        escape_controls(&change)
+    );
+    Err(Failure::failed(message).hint(format_args!(
+        "repeat its command{later}, which `{{marea}} status {step}` shows; to use its results as they are, add --ignore with the file, or --keep-results"
+    )))
 }

@@ -119,11 +119,8 @@ pub async fn finish_run(
     {
         report!("warning: the pieces have written no file that --collect matches");
     }
-    let saved = match saving
-        .save
-        .as_ref()
-        .filter(|_| status.phase != Phase::Interrupted)
-    {
+    let saved = match &saving.save {
+        _ if status.phase == Phase::Interrupted || status.stale => Ok(()),
         // The coordinator has written to the bucket.
         Some(place) if matches!(run, Run::Remote(..)) && BucketAddress::is_meant(place) => Ok(()),
         Some(place)
@@ -238,6 +235,10 @@ pub fn refuse_incomplete(run: &Run, status: &RunStatus) -> CommandResult {
         return Ok(());
     }
     let reason = status.error.as_deref().unwrap_or("the run is in progress");
+    if status.stale {
+        return Err(Failure::failed(reason));
+    }
+
     report!(
         "warning: this is not the whole result, but the outputs of {} of {}: {reason}",
         pieces::format::format_number(status.done),

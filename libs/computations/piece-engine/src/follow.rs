@@ -28,10 +28,7 @@ use self::{
     code::{CodeFile, CodeFinder},
     reader::{PathReader, Sight},
 };
-use crate::{
-    shell_functions,
-    sources::{FoundFiles, OwnOutputs},
-};
+use crate::sources::{FoundFiles, OwnOutputs};
 
 pub(crate) use self::{
     code::{PROGRAM_PREFIX, search_program},
@@ -136,13 +133,6 @@ impl<'f> Follower<'f> {
             .find_format1()
             .map(|stored| format1::sign(signature.clone(), inputs, stored))
             .transpose()?;
-        let given = self.description.list_followed_variables();
-        let variables = self
-            .names
-            .variables
-            .iter()
-            .filter(|(name, _)| !given.contains_key(*name));
-        variables.for_each(|(name, value)| signature.add(&format!("the variable {name}"), value));
         let known = std::mem::take(&mut shared.states);
         let mut add =
             |signature: &mut Signature,
@@ -169,24 +159,12 @@ impl<'f> Follower<'f> {
             });
             self.code.push((file, state));
         }
-        // An observed result lists the functions itself, so they are no settings.
-        let command = self.description.show_command();
-        let is_called = |name: &str| {
-            command
-                .match_indices(name)
-                .any(|(at, _)| is_word_at(command.as_bytes(), at, name.len()))
-        };
-        if let Some(name) = shell_functions::find_exported(is_called) {
-            signature.add(
-                &format!("the shell function `{name}`, or another exported one,"),
-                &shell_functions::hash_exported(),
-            );
-        }
         self.read_folders(shared);
         Ok(Basis {
             signature,
             format1,
             settings,
+            variables: 0,
         })
     }
 
@@ -379,19 +357,6 @@ impl<'f> Follower<'f> {
         self.read_sights(sights, PieceId::JOIN, earlier, &|_| false)
     }
 
-    /// Returns a hash of the command of `--join` and its variables.
-    pub fn sign_join(&self, template: &Template) -> u64 {
-        let mut signature = Signature::default();
-        signature.add(
-            Signature::COMMAND,
-            &(
-                &self.description.options.join,
-                self.finder.list_names(template).variables,
-            ),
-        );
-        pieces::hash_value(&signature)
-    }
-
     /// Lists what to look at. With `has_signature`, the signature covers the code that all pieces share.
     fn list_sights(&self, names: &Names, values: &[Vec<u8>], has_signature: bool) -> Vec<Sight> {
         let mut sights = vec![];
@@ -455,45 +420,12 @@ impl<'f> Follower<'f> {
         self.lost_outputs.get(&(record.id, record.start)).cloned()
     }
 
-    /// Returns the text of the command of a piece or of `--join`, unless it is the one that all pieces share.
-    pub fn find_own_command<'c>(&'c self, listed: &'c ListedPiece) -> Option<&'c [u8]> {
-        match self.commands {
-            _ if listed.id == PieceId::JOIN => {
-                self.description.options.join.as_deref().map(str::as_bytes)
-            }
-            PieceCommands::Listed => Some(&listed.piece.value().0),
-            PieceCommands::Same(_) => None,
-        }
-    }
-
-    /// Returns the programs and scripts in the signature.
-    pub fn list_code(&self) -> impl Iterator<Item = &Path> {
-        self.code.iter().map(|(file, _)| &*file.path)
-    }
-
-    /// Returns the variables that the signature covers.
-    pub fn list_signed_variables(&self) -> impl Iterator<Item = String> {
-        self.description
-            .options
-            .collect_variables()
-            .into_keys()
-            .chain(self.names.variables.keys().cloned())
-    }
-
     pub fn commands(&self) -> &PieceCommands {
         self.commands
     }
 
-    pub fn own_outputs(&self) -> &OwnOutputs {
-        self.reader.own_outputs()
-    }
-
-    /// Returns true for a file that all pieces depend on or name, such as a script or a log.
-    pub fn is_shared(&self, path: &Path) -> bool {
-        self.inputs.contains(path)
-            || self.code.iter().any(|(file, _)| file.path == path)
-            || self
-                .list_shared_data()
-                .any(|name| name.fill_path(&[]) == path)
+    /// Returns true for a file that the signature covers.
+    pub fn is_signed(&self, path: &Path) -> bool {
+        self.inputs.contains(path) || self.code.iter().any(|(file, _)| file.path == path)
     }
 }

@@ -17,7 +17,6 @@ mod observe;
 mod pacer;
 mod packages;
 pub mod planner;
-mod shell_functions;
 pub mod sources;
 mod tracker;
 mod worker;

@@ -3,6 +3,7 @@
 mod explain;
 mod feed;
 mod files;
+mod folder_files;
 mod join;
 mod memory;
 mod packages;

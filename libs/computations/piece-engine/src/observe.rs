@@ -20,7 +20,6 @@ mod recorder;
 mod refreshes;
 mod second_passes;
 mod states;
-mod unobserved;
 mod uses;
 mod value_paths;
 mod variables;
@@ -50,16 +49,16 @@ use self::{
     races::Races,
     second_passes::SecondPasses,
     states::StateReader,
-    variables::VariableMemory,
+    variables::Environment,
     writes::Writes,
 };
 use crate::sources::OwnOutputs;
 
 pub(crate) use self::{
     lookups::list_lookup_variables,
+    places::is_incidental_entry,
     recorder::{RecordedPiece, Recorder},
-    unobserved::UnobservedResults,
-    variables::{NamedVariable, VariableRules, is_hidden_name},
+    variables::{VariableKey, describe_variables},
     writes::WriteMemory,
 };
 
@@ -77,7 +76,9 @@ pub(crate) struct Surroundings<'s> {
     pub command: String,
     /// Returns a variable as the commands get it.
     pub read_variable: &'s dyn Fn(&str) -> Option<OsString>,
-    pub variables: VariableRules,
+    /// The variables of `--set` and `--secret`.
+    pub given: BTreeSet<String>,
+    pub key: VariableKey,
 }
 
 /// The facts about a start that the origins of its files record.
@@ -88,6 +89,8 @@ pub(crate) struct StartFacts {
     pub settings: Option<u64>,
     /// The arguments of `--ignore`.
     pub ignored: Vec<RawText>,
+    /// True with `--keep-results`.
+    pub keeps_results: bool,
     /// True if the process has the lock of the run, and so may write into its folder.
     pub has_lock: bool,
 }
@@ -108,9 +111,9 @@ pub(crate) struct ObservedFiles {
     places: Arc<Places>,
     links: LinkReader,
     lookups: Lookups,
-    variables: VariableMemory,
-    /// True if a variable that this process lacks may have been set only for the command of the run.
-    pub skips_unset_variables: bool,
+    environment: Environment,
+    /// True for a look at an earlier step, which may have had other search paths than this process.
+    pub skips_lookups: bool,
     states: StateReader,
     command: String,
     sets: Mutex<PathSets>,
@@ -131,43 +134,49 @@ pub(crate) struct ObservedFiles {
     reused_sets: Mutex<HashSet<SetId>>,
     /// Remarks about the pieces of this start, by their topic.
     notes: Mutex<BTreeMap<&'static str, String>>,
+    /// Why the result is stale, with the remedies, by their topic.
+    faults: Mutex<BTreeMap<&'static str, String>>,
 }
 
 impl ObservedFiles {
     /// Reads the sets of a run. `memory` is what earlier starts have learned.
     pub fn open(surroundings: Surroundings<'_>, memory: WriteMemory) -> Result<Self> {
+        let places = Places::new(&surroundings);
+        let mut sets = PathSets::read(surroundings.folder)?;
+        let environment =
+            Environment::read(surroundings.key, surroundings.given, &places, &mut sets);
+
         let files = Self {
-            lookups: Lookups::new(surroundings.read_variable),
-            skips_unset_variables: false,
+            lookups: Lookups::new(surroundings.read_variable, surroundings.key),
+            environment,
+            skips_lookups: false,
             states: StateReader::default(),
-            sets: PathSets::read(surroundings.folder)?.into(),
+            sets: sets.into(),
             first_pieces: Mutex::default(),
             writes: Writes::new(memory).into(),
             checked: Mutex::default(),
             folder_verdicts: Mutex::default(),
             reused_sets: Mutex::default(),
             notes: Mutex::default(),
+            faults: Mutex::default(),
             origins: OnceLock::new(),
             verdicts: Mutex::default(),
             outdated: Mutex::default(),
             second_passes: Mutex::default(),
             races: Mutex::default(),
             links: LinkReader::default(),
-            places: Places::new(&surroundings).into(),
-            variables: VariableMemory::new(surroundings.variables),
+            places: places.into(),
             folder: surroundings.folder.clone(),
             start: surroundings.start,
             command: surroundings.command,
         };
 
-        let edited = files
+        files
             .writes
             .lock()
             .note_edited_logs(|path| files.states.read_path(path));
-        if let Some(path) = edited {
-            files.add_file_note("edited log", &path, || {
-                format!("warning: {path} has changed, but no piece runs again, because several pieces read and write it; if their results depend on the change, use --again")
-            });
+        if files.start.keeps_results {
+            files.writes.lock().accept_edited_logs();
         }
         Ok(files)
     }
@@ -326,19 +335,35 @@ impl ObservedFiles {
 
     /// Returns remarks about the reused pieces, and about those that have run so far.
     pub fn list_notes(&self) -> Vec<String> {
+        let mut notes: Vec<String> = self.notes.lock().values().cloned().collect();
+        notes.extend(self.second_passes.lock().describe());
+        notes.extend(
+            self.writes
+                .lock()
+                .describe_new_log(|path| self.is_ignored(path.as_path())),
+        );
+        notes
+    }
+
+    /// Returns the reasons why the result is stale, each with its remedy.
+    pub fn list_faults(&self) -> Vec<String> {
+        let mut faults = self.faults.lock().clone();
+        if let Some((fault, others)) = faults.get_mut("outdated").zip(self.list_outdated()) {
+            *fault = format!("{fault}; {others}");
+        }
+
         let changes = self
             .writes
             .lock()
-            .list_notes(|path| self.is_ignored(path.as_path()));
-        let outdated = self.list_outdated();
-        self.notes
-            .lock()
-            .values()
-            .cloned()
-            .chain(outdated)
-            .chain(self.second_passes.lock().describe())
-            .chain(changes)
-            .collect()
+            .list_faults(|path| self.is_ignored(path.as_path()));
+        faults.into_values().chain(changes).collect()
+    }
+
+    /// Notes that a file makes the result stale, unless `--ignore` matches that.
+    fn add_fault(&self, topic: &'static str, path: &RawText, fault: impl FnOnce() -> String) {
+        if !self.is_ignored(path.as_path()) {
+            self.faults.lock().entry(topic).or_insert_with(fault);
+        }
     }
 
     fn add_note(&self, topic: &'static str, note: impl FnOnce() -> String) {

@@ -54,8 +54,7 @@ pub struct Planner {
     lacks_outputs: Option<bool>,
     ok_exits: ExitCodes,
     pipefail: bool,
-    /// Hash of the signature without programs and scripts.
-    settings: Option<u64>,
+    start: Start,
     /// True if the chosen edition has other programs or settings than this start, and counts for `--keep-results`.
     keeps_edition: bool,
     /// Number of reused results that `--keep-results` has kept before.
@@ -91,9 +90,7 @@ impl Planner {
         let latest = history
             .find_latest(with_results, |_| true)
             .map(|latest| (latest.id, latest.explain_change(basis)));
-        let matching = history.find_latest(with_results, |edition| {
-            edition.explain_change(basis).is_none()
-        });
+        let matching = history.find_matching(with_results, basis);
         let is_complete = matching.is_some_and(|edition| edition.completed.is_some());
         let matching = matching.map(|edition| edition.id);
         let other = history
@@ -132,12 +129,22 @@ impl Planner {
                 change.map(|change| format!("everything runs again, because {change}")),
             ),
         };
+
+        // Other variables get an edition of their own, so that the results come back with the earlier values.
+        let is_explained = chosen.is_none();
+        let is_branch = reuse != Reuse::DespiteChanges
+            && chosen.is_some_and(|id| history.has_other_variables(id, basis));
+        let (chosen, opening) = if is_branch {
+            (None, None)
+        } else {
+            (chosen, opening)
+        };
+
         let edition = history.begin_start(chosen, with_results, basis, start);
         if reuse == Reuse::Nothing {
             history.begin_again(edition, start);
         }
         let writers = history.open_writers(edition);
-        let is_explained = chosen.is_none();
         Self {
             history,
             edition,
@@ -151,7 +158,7 @@ impl Planner {
             lacks_outputs: None,
             ok_exits: ExitCodes::default(),
             pipefail: false,
-            settings: basis.settings,
+            start,
             keeps_edition: donor.is_some() && !has_own_results,
             kept_earlier: 0,
             kept_changes: 0,
@@ -275,6 +282,11 @@ impl Planner {
         self.end_list()
             .into_iter()
             .try_for_each(|(listed, decision)| visit(listed, decision))
+    }
+
+    /// Returns the reason if pieces run again for a variable, for a list whose length is not known yet.
+    pub fn describe_changed_variables(&self) -> Option<String> {
+        self.causes.describe_variables()
     }
 
     /// Returns the known writers before any piece is decided.

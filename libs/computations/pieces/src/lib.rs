@@ -61,9 +61,7 @@ pub use merge::{Conflict, FileMerger};
 pub use object::{OBJECT_FOLDER, ObjectVersion, locate_copy};
 pub use options::{Parsed, RunOptions};
 pub use origin::Origin;
-pub use record::{
-    BatchPlace, Ending, Extent, OutputFile, OutputFolder, Record, Start, VariableHashes,
-};
+pub use record::{BatchPlace, Ending, Extent, OutputFile, OutputFolder, Record, Start};
 pub use remove::remove_folder;
 pub use save::{FileSink, Permissions, SaveReport, Saver};
 pub use secrets::{MIN_MASKED_BYTES, Masker};

@@ -36,7 +36,7 @@ pub enum PathState {
     Searched(SetId),
     /// The path is a name that it has looked up in `PATH`, and this is the program that was found.
     Program(Option<RawText>),
-    /// The path is the name of a variable that says where modules are. Has a hash of its value.
+    /// The path is the name of a variable. Has a keyed hash of its value, or 0 if it is not set.
     Variable(u64),
     /// It has written the file.
     Output(Fingerprint),
@@ -108,7 +108,7 @@ pub struct Listing {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ObservedPath(pub RawText, pub PathState);
 
-/// Paths that several pieces have in common, or the names in a folder. A run stores each set once.
+/// Paths that several pieces have in common, the names in a folder, or the variables of a start. A run stores each once.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PathSet {

@@ -1,7 +1,8 @@
 //! What the planner of `piece-engine` compares, and what it remembers between the starts of a run.
 //!
-//! What all pieces depend on is the run's [`Signature`]. The results of one signature form an *edition*, and the
-//! [`History`] keeps a few editions. Within an edition, a piece is reused if the paths in its record are unchanged:
+//! What all pieces depend on is the run's [`Signature`]. The results of one signature and one environment form an
+//! *edition*, and the [`History`] keeps a few editions.
+//! Within an edition, a piece is reused if the paths in its record are unchanged:
 //! those that it was [observed](crate::observed) to use, or else those that its command names.
 
 mod cause;
@@ -13,7 +14,10 @@ pub use self::{
     history::{Edition, EditionId, History},
     writers::Writers,
 };
-use crate::{ListedPiece, Record, SeenPath, Signature, VariableHashes, observed::Observation};
+use crate::{
+    ListedPiece, Record, SeenPath, Signature,
+    observed::{Observation, SetId},
+};
 
 /// What all pieces depend on now.
 #[derive(Debug, Clone, Default)]
@@ -25,6 +29,8 @@ pub struct Basis {
     /// Hash of the signature without programs and scripts. An observed result lists those that it has used, so it counts in
     /// every edition with the same settings. `None` on a cluster.
     pub settings: Option<u64>,
+    /// Hash of the variables that count; 0 on a cluster. It only selects the edition, because each record has its own.
+    pub variables: u64,
 }
 
 /// Shows the planner the files of the pieces: on a disk, or in an upload.
@@ -51,9 +57,14 @@ pub trait FileView {
         Err(Cause::without_path(CauseKind::Unrecorded))
     }
 
-    /// Compares the variables that the scripts of a piece name, unless its observation has all of them.
-    fn check_variables(&self, _: &ListedPiece, _: &Record) -> VariableCheck {
-        VariableCheck::default()
+    /// Finds a change that no path of a record shows: of a variable, or in the working folder of an unobserved piece.
+    fn find_change_around(&self, _: &Record) -> Option<Cause> {
+        None
+    }
+
+    /// Returns the set with the variables of this start.
+    fn environment(&self) -> Option<SetId> {
+        None
     }
 
     /// Notes that a record counts.
@@ -67,13 +78,4 @@ pub struct ObservationCheck {
     pub renewed: Option<Observation>,
     /// A change that was passed over.
     pub kept: Option<Cause>,
-}
-
-/// The variables of a record, compared with those of now.
-#[derive(Debug, Clone, Default)]
-pub struct VariableCheck {
-    /// The variables to store in the record, if they differ.
-    pub renewed: Option<VariableHashes>,
-    /// The first change.
-    pub change: Option<Cause>,
 }

@@ -1,19 +1,20 @@
 //! What a piece did, and where its outputs are. The names of the fields and variants are a [format](crate::stored).
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Permissions, PieceId, RawText, SeenPath, format::format_seconds, hash_value,
-    observed::Observation, plan::EditionId, stored::is_default,
+    Permissions, PieceId, RawText, SeenPath,
+    format::format_seconds,
+    hash_value,
+    observed::{Observation, SetId},
+    plan::EditionId,
+    stored::is_default,
 };
 
 /// Identifies one start of a run: its time in milliseconds since 1970.
 pub type Start = u64;
-
-/// Hashes of the values of variables, by their names.
-pub type VariableHashes = BTreeMap<String, u64>;
 
 /// How the command of a piece ended.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -200,9 +201,12 @@ pub struct Record {
     /// If it was seen to connect to a server, the time of its end, in milliseconds since 1970.
     #[serde(skip_serializing_if = "is_default")]
     pub connected: Option<u64>,
-    /// The variables that its scripts name and that were set, unless its observation has all of them.
+    /// The set with the variables that it has run with; `None` on a cluster, and before stored format 8.
     #[serde(skip_serializing_if = "is_default")]
-    pub variables: Option<VariableHashes>,
+    pub environment: Option<SetId>,
+    /// Latest start at which `--keep-results` has kept it despite other variables or an edit in the working folder.
+    #[serde(skip_serializing_if = "is_default")]
+    pub kept_at: Start,
     /// Warnings about it, which the status repeats when it is reused.
     #[serde(skip_serializing_if = "is_default")]
     pub notes: Vec<String>,

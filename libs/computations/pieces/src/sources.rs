@@ -96,6 +96,9 @@ pub fn check_earlier_run(name: &str, status: &RunStatus) -> Result<()> {
         Phase::Failed if !status.conflicts.is_empty() && status.done == status.total => {
             return Ok(());
         }
+        Phase::Failed if status.stale => {
+            ("has a stale result", "repeat its command until it succeeds")
+        }
         Phase::Failed | Phase::Interrupted => {
             ("is incomplete", "repeat its command until it succeeds")
         }

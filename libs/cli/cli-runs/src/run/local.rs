@@ -12,7 +12,7 @@ use cli_base::{
     failure::{Exit, Failure},
     options::{GlobalOptions, is_default_server},
     report,
-    ui::{Ui, called_program, escape_controls},
+    ui::{Ui, escape_controls},
 };
 use piece_engine::{
     follow::is_executable,
@@ -36,7 +36,7 @@ use super::{
 };
 use crate::{
     bucket::open_bucket,
-    explain::describe_outdated,
+    explain::refuse_outdated,
     options::ComputationOptions,
     runs::{Run, RunProgress, TerminalText, find_local_run, finish_run, open_local_runs},
 };
@@ -194,10 +194,14 @@ async fn list_pieces(
             };
             let earlier = find_local_run(name).map_err(missing)?;
             check_earlier_run(name, &earlier.read_status()?)?;
-            let outdated = describe_outdated(name, &earlier, &find_own_outputs(options))?;
-            outdated.into_iter().for_each(|text| {
-                warn(escape_controls(&text.replace("{marea}", &called_program())))
-            });
+            if !run.options.keep_results {
+                refuse_outdated(
+                    name,
+                    &earlier,
+                    &find_own_outputs(options),
+                    &options.pieces.ignore,
+                )?;
+            }
             let data = earlier.open_data()?;
             let list = list_earlier(name, &data, &run.options.group_by, MAX_PIECES)?;
             pieces.inputs = Some(Box::new(data));

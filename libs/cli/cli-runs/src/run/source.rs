@@ -297,7 +297,7 @@ pub fn find_files(
     // A run that cannot be read has no earlier pieces, and its start reports why.
     let earlier = folder.filter(|folder| !folder.list_neighbors(&[&here]).is_empty());
     let removed = earlier.and_then(|folder| {
-        RunInspector::open(&folder, own.clone())
+        RunInspector::open(&folder, own.clone(), &[])
             .ok()?
             .find_removed_files()
             .ok()

@@ -76,6 +76,7 @@ impl<'u> UploadedFiles<'u> {
             signature,
             format1: Some(format1),
             settings: None,
+            variables: 0,
         }
     }
 

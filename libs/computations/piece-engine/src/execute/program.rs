@@ -11,10 +11,7 @@ use pieces::{Error, Invocation, IoContext as _, RawText, Result, Template, templ
 use rustix::io::Errno;
 
 use super::Executor;
-use crate::{
-    follow::{is_executable, search_program},
-    shell_functions::find_exported,
-};
+use crate::follow::{is_executable, search_program};
 
 impl Executor {
     /// Checks that the program of a command exists, so that its absence is reported once and not for each piece.
@@ -56,14 +53,16 @@ impl Executor {
                 && self.search_path(&name).is_none()
                 && !(template.is_shell() && self.is_known_to_shell(template, &name))
         };
-        find_exported(is_unknown).map_or(Ok(()), |name| {
-            let name = RawText::from(name.as_str());
-            let message = format!("`{name}` is an exported function, which only bash can call");
-            Err(Error::invalid(
-                message,
-                format!("give the command as: -- bash -c '{name} \"$1\"' _ {{}}"),
-            ))
-        })
+        list_exported_functions()
+            .find(|name| is_unknown(name))
+            .map_or(Ok(()), |name| {
+                let name = RawText::from(name.as_str());
+                let message = format!("`{name}` is an exported function, which only bash can call");
+                Err(Error::invalid(
+                    message,
+                    format!("give the command as: -- bash -c '{name} \"$1\"' _ {{}}"),
+                ))
+            })
     }
 
     /// Returns the first program of a command that has been checked.
@@ -191,4 +190,13 @@ fn refuse_program(name: &RawText, not_in_path: &str) -> Error {
         (false, false) => ("does not exist", not_in_path.to_owned()),
     };
     Error::invalid(format!("the program `{name}` {fault}"), hint)
+}
+
+/// Returns the names of the functions that bash has exported to Marea with `export -f`, as it does for GNU parallel.
+fn list_exported_functions() -> impl Iterator<Item = String> {
+    std::env::vars_os().filter_map(|(variable, _)| {
+        let name = variable.to_str()?.strip_prefix("BASH_FUNC_")?;
+        // Apple's bash ends the name with `()`.
+        Some(name.trim_end_matches(['%', '(', ')']).to_owned())
+    })
 }

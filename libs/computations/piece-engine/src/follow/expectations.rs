@@ -21,24 +21,9 @@ impl Follower<'_> {
 
     /// Returns the programs that only this piece probably runs.
     pub fn list_own_programs(&self, listed: &ListedPiece) -> Vec<PathBuf> {
-        let mut paths = self.list_own_code(listed, |kind| kind == NameKind::Program);
-        paths.retain(|path| is_executable(path));
-        paths
-    }
-
-    /// Returns the programs and scripts that only this piece probably runs or loads.
-    pub fn list_own_scripts(&self, listed: &ListedPiece) -> Vec<PathBuf> {
-        self.list_own_code(listed, |kind| {
-            matches!(
-                kind,
-                NameKind::Program | NameKind::Script(_) | NameKind::Sourced
-            )
-        })
-    }
-
-    fn list_own_code(&self, listed: &ListedPiece, is_wanted: fn(NameKind) -> bool) -> Vec<PathBuf> {
         let is_own = |name: &pieces::template::names::Name| {
-            is_wanted(name.kind) && (!name.is_shared() || self.commands.shared().is_none())
+            name.kind == NameKind::Program
+                && (!name.is_shared() || self.commands.shared().is_none())
         };
         if self.commands.shared().is_some() && !self.names.known.iter().any(is_own) {
             return vec![];
@@ -50,7 +35,10 @@ impl Follower<'_> {
                 .iter()
                 .filter(|name| is_own(name))
                 .flat_map(|name| self.finder.find(name, values).to_vec());
-            files.map(|file| file.path).collect()
+            files
+                .map(|file| file.path)
+                .filter(|path| is_executable(path))
+                .collect()
         })
     }
 

@@ -145,10 +145,6 @@ impl<'r> PathReader<'r> {
         }
     }
 
-    pub fn own_outputs(&self) -> &OwnOutputs {
-        self.own
-    }
-
     pub fn note_unfollowed(&self, name: &RawText, reason: &str) {
         let mut unfollowed = self.unfollowed.lock();
         if unfollowed.len() <= MAX_NOTES {

@@ -20,8 +20,7 @@ use serde::Serialize;
 use super::memory::Memory;
 use crate::{
     follow::{PROGRAM_PREFIX, fingerprint::read_path},
-    observe::{ObservedFiles, StartFacts, Surroundings, VariableRules, is_hidden_name},
-    shell_functions::FUNCTION_PREFIX,
+    observe::{ObservedFiles, StartFacts, Surroundings, describe_variables},
     sources::{FileSearch, OwnOutputs, RemovedFiles},
 };
 
@@ -63,8 +62,6 @@ pub struct ExplainedPath {
     pub path: RawText,
     /// Changes to the path since the piece ran.
     pub changes: Vec<String>,
-    #[serde(skip)]
-    is_set_variable: bool,
 }
 
 impl ExplainedPath {
@@ -85,7 +82,7 @@ impl ExplainedPath {
             || (path.is_absolute() && path.iter().any(|name| name == "bin" || name == "lib"));
         match self.usage {
             PathUse::System | PathUse::Searched => true,
-            PathUse::LookedUp => !self.path.0.contains(&b'>') && !self.is_set_variable,
+            PathUse::LookedUp => !self.path.0.contains(&b'>') && !self.path.0.starts_with(b"$"),
             PathUse::Wrote | PathUse::Removed | PathUse::Logged | PathUse::Named => false,
             // `--call` looks for modules that would hide those of Python.
             PathUse::Missing => {
@@ -105,8 +102,9 @@ pub struct RunInspector {
 }
 
 impl RunInspector {
-    /// Opens a run of this working folder. `own` has the files that this process writes.
-    pub fn open(folder: &RunFolder, own: OwnOutputs) -> Result<Self> {
+    /// Opens a run of this working folder. `own` has the files that this process writes, and `ignored` further
+    /// arguments of `--ignore`.
+    pub fn open(folder: &RunFolder, own: OwnOutputs, ignored: &[RawText]) -> Result<Self> {
         let description = folder
             .read_description()?
             .ok_or_else(|| Error::invalid("the run has no pieces yet", ""))?;
@@ -117,7 +115,7 @@ impl RunInspector {
             None => std::env::var_os(name),
         };
         let start = StartFacts {
-            ignored: given.ignored.clone(),
+            ignored: [&given.ignored, ignored].concat(),
             ..StartFacts::default()
         };
         let command = folder.read_status()?.command;
@@ -127,7 +125,8 @@ impl RunInspector {
             start,
             command,
             read_variable: &read_variable,
-            variables: VariableRules::default(),
+            given: given.given.clone(),
+            key: memory.key.unwrap_or_default(),
         };
         let files = ObservedFiles::open(surroundings, memory.writes.clone())?;
         Ok(Self {
@@ -154,14 +153,11 @@ impl RunInspector {
             .observed
             .iter()
             .flat_map(|observed| self.files.explain(piece, observed));
+        // Records before stored format 8 have words of their scripts as unset variables.
         let is_shown = |(path, changes): &(ObservedPath, Vec<String>)| {
-            !(matches!(path.1, PathState::Variable(_))
-                && is_hidden_name(&path.0)
-                && changes.is_empty())
+            path.1 != PathState::Variable(0) || !changes.is_empty()
         };
         let explain = |(ObservedPath(path, state), changes)| {
-            let is_set_variable = matches!(state, PathState::Variable(1..))
-                && !path.0.starts_with(FUNCTION_PREFIX.as_bytes());
             let path = match &state {
                 PathState::Program(Some(found)) | PathState::Library(Some(found)) => {
                     RawText([&path.0[..], b" -> ", &found.0].concat())
@@ -173,7 +169,6 @@ impl RunInspector {
                 usage: name_use(&state),
                 path,
                 changes,
-                is_set_variable,
             }
         };
         let named = self
@@ -182,13 +177,26 @@ impl RunInspector {
                 usage: PathUse::Named,
                 path,
                 changes: cause.iter().map(|cause| cause.describe(false)).collect(),
-                is_set_variable: false,
             });
         let mut paths: Vec<ExplainedPath> = observed
             .filter(is_shown)
             .map(explain)
             .chain(named)
             .collect();
+        let changed = record.environment.and_then(|id| {
+            self.files
+                .list_changed_variables(id, record.is_fully_observed())
+        });
+        for variable in changed.unwrap_or_default() {
+            paths.push(ExplainedPath {
+                usage: PathUse::LookedUp,
+                path: RawText([b"$", &variable.0.0[..]].concat()),
+                changes: Vec::from_iter(
+                    describe_variables(&[variable]).map(|cause| cause.describe(false)),
+                ),
+            });
+        }
+
         paths.sort_unstable();
         paths.dedup();
         paths
@@ -244,9 +252,9 @@ impl RunInspector {
     }
 
     /// Returns a reason for which the same command would run pieces again, or other pieces. Each step of a pipeline may
-    /// have variables of its own, so one that is not set now does not count.
+    /// have an environment of its own, so that does not count.
     pub fn find_change(mut self) -> Result<Option<String>> {
-        self.files.skips_unset_variables = true;
+        self.files.skips_lookups = true;
 
         let list = self
             .memory
@@ -284,6 +292,17 @@ impl RunInspector {
             }
             .describe(false)
         }))
+    }
+
+    /// Returns the variables that have another value now than for the first piece.
+    pub fn find_other_variables(&self) -> Result<Option<String>> {
+        let first = self.folder.open_data()?.read_pieces().next().transpose()?;
+        let environment = first.and_then(|state| state.record?.environment);
+        let mut changed = environment
+            .and_then(|id| self.files.list_changed_variables(id, true))
+            .unwrap_or_default();
+        changed.retain(|(_, is_in_both)| *is_in_both);
+        Ok(describe_variables(&changed).map(|cause| cause.describe(false)))
     }
 
     /// Returns the files of the latest start that another run has made, and that a later one has packed or removed.

@@ -115,6 +115,7 @@ impl GrowingFeed<'_> {
                 .find_all(listed.id)
                 .during("read the journal")?;
             let decisions = self.planner.add_piece(listed, earlier, pool.files);
+            pool.add_notes(self.planner.describe_changed_variables());
             self.add_decisions(pool, decisions)?;
         }
         Ok(())

@@ -1,59 +1,104 @@
 //! Shows the planner the files on this computer: those that were observed, and those that commands name.
 
-mod variables;
-
 use std::{
-    collections::BTreeSet,
-    sync::{
-        OnceLock,
-        atomic::{AtomicBool, Ordering},
-    },
+    collections::HashSet,
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering},
 };
 
-use parking_lot::Mutex;
 use pieces::{
-    ListedPiece, Record, SeenPath, Start, Usage,
-    observed::Observation,
-    plan::{Cause, FileView, ObservationCheck, VariableCheck},
+    ListedPiece, Record, Result, SeenPath, Start, Usage,
+    local::RunFolder,
+    observed::{Observation, SetId},
+    plan::{Cause, FileView, ObservationCheck},
+    template::names::remove_dots,
 };
 
-use crate::{
-    follow::Follower,
-    observe::{NamedVariable, ObservedFiles, UnobservedResults},
+use super::{
+    LocalPaths,
+    folder_files::{FolderEdits, FolderFiles},
 };
+use crate::{follow::Follower, observe::ObservedFiles, sources::OwnOutputs};
 
 /// The files of one start. Threads may share it.
 pub(super) struct StartFiles<'f> {
     pub named: Follower<'f>,
     pub observed: ObservedFiles,
-    /// `None` with `--no-observe`.
-    unobserved: Option<Mutex<UnobservedResults>>,
+    own: &'f OwnOutputs,
+    /// The list of the pieces, the arguments of `--each`, and the notebook that has started the run.
+    exempt: HashSet<PathBuf>,
+    /// True if a notebook has started the run, and its name is not known.
+    is_in_unknown_notebook: bool,
+    edits: FolderEdits,
     /// True once a result of this start depends on the paths that its command names.
     relies_on_names: AtomicBool,
-    /// The results of the starts before this one were stored without their variables.
-    variables_since: Start,
-    /// The variables in the scripts of such reused results.
-    unknown_variables: Mutex<BTreeSet<String>>,
-    /// The variables in the code that the command of all pieces names.
-    shared_variables: OnceLock<BTreeSet<NamedVariable>>,
 }
 
 impl<'f> StartFiles<'f> {
     pub fn new(
         named: Follower<'f>,
         observed: ObservedFiles,
+        own: &'f OwnOutputs,
+        paths: &LocalPaths,
         no_observe: bool,
-        variables_since: Start,
     ) -> Self {
+        // Jupyter gives a path from its own folder, or an absolute one.
+        let session = std::env::var_os("JPY_SESSION_NAME").map(PathBuf::from);
+        let notebook = session
+            .and_then(|path| Some(PathBuf::from(path.file_name()?)))
+            .filter(|name| name.is_file());
+        let is_in_kernel = ["JPY_SESSION_NAME", "JPY_PARENT_PID"]
+            .iter()
+            .any(|name| std::env::var_os(name).is_some());
+
         Self {
             named,
             observed,
-            unobserved: (!no_observe).then(Mutex::default),
+            own,
+            is_in_unknown_notebook: is_in_kernel && notebook.is_none(),
+            exempt: paths
+                .each
+                .iter()
+                .chain(&paths.list)
+                .chain(&notebook)
+                .map(|path| remove_dots(path))
+                .collect(),
+            edits: FolderEdits::default(),
             relies_on_names: no_observe.into(),
-            variables_since,
-            unknown_variables: Mutex::default(),
-            shared_variables: OnceLock::new(),
         }
+    }
+
+    /// Returns true for a path of the working folder whose edit does not repeat all unobserved pieces.
+    fn is_exempt(&self, path: &Path) -> bool {
+        self.exempt.contains(path)
+            || self.named.is_signed(path)
+            || self.observed.is_ignored(path)
+            || (self.is_in_unknown_notebook
+                && path
+                    .extension()
+                    .is_some_and(|extension| extension == "ipynb"))
+    }
+
+    /// Finds the edits in the working folder since a time in microseconds since 1970. Call it before any piece is decided.
+    pub fn find_edits(
+        &mut self,
+        known: &mut FolderFiles,
+        idle_since: u64,
+        folder: &RunFolder,
+        start: Start,
+    ) -> Result<()> {
+        let is_exempt = |path: &Path| self.is_exempt(path);
+        let changed = known.update(self.own, &is_exempt);
+        known.add_edits(changed, idle_since, folder, start)?;
+        self.edits = known.list_edits(&|path| path.ancestors().any(is_exempt));
+        Ok(())
+    }
+
+    /// Reads the working folder as the pieces have left it so far.
+    pub fn read_folder(&self, known: &mut Option<FolderFiles>) {
+        known
+            .get_or_insert_default()
+            .update(self.own, &|path| self.is_exempt(path));
     }
 
     pub fn note_unobserved(&self) {
@@ -64,7 +109,7 @@ impl<'f> StartFiles<'f> {
         self.relies_on_names.load(Ordering::Relaxed)
     }
 
-    /// Returns notes about paths that are not followed, and about changes during this start.
+    /// Returns notes about paths that are not followed, and about the observed ones.
     pub fn list_notes(&self) -> Vec<String> {
         let named = if self.has_unobserved() {
             self.named.list_notes()
@@ -74,19 +119,8 @@ impl<'f> StartFiles<'f> {
         self.observed
             .list_notes()
             .into_iter()
-            .chain(self.describe_unknown_variables())
             .chain(named)
             .collect()
-    }
-
-    /// Returns the remark about the reused results that were not observed. Call it before any piece runs.
-    pub fn describe_unobserved(&self) -> Option<String> {
-        let is_followed =
-            |path: &std::path::Path| self.observed.is_ignored(path) || self.named.is_shared(path);
-        self.unobserved
-            .as_ref()?
-            .lock()
-            .describe(self.named.own_outputs(), is_followed)
     }
 
     /// Leaves out what `--ignore` matches.
@@ -123,17 +157,25 @@ impl FileView for StartFiles<'_> {
         self.observed.check(&listed.piece, observed, keeps_shared)
     }
 
-    fn check_variables(&self, listed: &ListedPiece, record: &Record) -> VariableCheck {
-        self.compare_variables(listed, record)
+    fn find_change_around(&self, record: &Record) -> Option<Cause> {
+        let is_observed = record.is_fully_observed();
+        let variables = self
+            .observed
+            .find_changed_variables(record.environment, is_observed);
+        if variables.is_some() || is_observed {
+            return variables;
+        }
+        self.edits.find(record)
+    }
+
+    fn environment(&self) -> Option<SetId> {
+        Some(self.observed.environment())
     }
 
     fn note_reuse(&self, record: &Record) {
         self.observed.note_reuse(record);
         if !record.is_fully_observed() {
             self.note_unobserved();
-            self.unobserved
-                .iter()
-                .for_each(|results| results.lock().add(record));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use pieces::{
-    ListedPiece, PieceId, Record, Result, SeenPath, Template,
+    ListedPiece, PieceId, Record, Result, SeenPath, Template, hash_value,
     local::LocalData,
     plan::{FileView as _, Writers},
 };
@@ -21,7 +21,7 @@ pub(super) fn join_pieces(pool: &Pool<'_>, data: &LocalData, template: &Template
     let stamp = pool
         .tracker
         .lock()
-        .stamp_join(pool.files.named.sign_join(template));
+        .stamp_join(hash_value(&pool.context.run.options.join));
     let read_named = |earlier: &[_]| read_named(pool, template, earlier);
     let record = match find_joined(
         data.list_joins()?,
@@ -98,7 +98,6 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         named: before.iter().collect(),
         own_files: vec![],
         program: program.as_ref(),
-        own_command: pool.files.named.find_own_command(listed),
         list_patterns: &Vec::new,
         read_earlier: &|| super::work::find_last_observation(data.list_joins().ok()?),
         finds_secret: &|text| pool.context.executor.finds_secret(text),
@@ -111,6 +110,7 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         .map(|trace| Recorder::new(&pool.files.observed, false).record(&piece, trace));
     let mut record = Record {
         observed: observed.map(Box::new),
+        environment: pool.files.environment(),
         ..record
     };
     if !record.is_fully_observed() {
@@ -127,7 +127,6 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
             read_named(pool, template, &before),
             &earlier,
         );
-        record.variables = pool.files.hash_variables(listed, &record);
     }
     Ok(Some(record))
 }

@@ -1,6 +1,10 @@
 //! The file `memory`: what a run remembers of its starts, apart from the records.
 
-use std::{collections::BTreeMap, fs, io, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs, io,
+    path::Path,
+};
 
 use pieces::{
     Error, Fingerprint, IoContext as _, RawText, Result, Start,
@@ -10,7 +14,12 @@ use pieces::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{execute::Obstacles, follow::SharedFiles, observe::WriteMemory};
+use super::folder_files::FolderFiles;
+use crate::{
+    execute::Obstacles,
+    follow::SharedFiles,
+    observe::{VariableKey, WriteMemory},
+};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -26,8 +35,10 @@ pub(super) struct Memory {
     /// The Git commits of the latest starts.
     pub commits: BTreeMap<Start, String>,
     pub last_start: StartSettings,
-    /// The first start by a version that records the variables of scripts.
-    pub variables_since: Option<Start>,
+    /// `None` until the first start.
+    pub key: Option<VariableKey>,
+    /// `None` until a piece has run unobserved.
+    pub folder_files: Option<FolderFiles>,
 }
 
 /// Data for checking the results of a start without its command line.
@@ -36,6 +47,8 @@ pub(super) struct Memory {
 pub(super) struct StartSettings {
     /// The variables for the search of programs and modules that Marea has set.
     pub variables: BTreeMap<String, RawText>,
+    /// The names of the variables of `--set` and `--secret`.
+    pub given: BTreeSet<String>,
     /// The arguments of `--ignore`.
     pub ignored: Vec<RawText>,
     /// The arguments of `--each`.

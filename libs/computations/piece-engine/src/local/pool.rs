@@ -219,7 +219,15 @@ impl<'p> Pool<'p> {
         let obstacles = self.run.policy.read_obstacles();
         let has_new_obstacle =
             std::mem::replace(&mut memory.obstacles, obstacles.clone()) != obstacles;
-        if memory.history.learn(self.edition, &self.writers.lock()) || has_new_obstacle {
+        // After a kill, the next start must know the folder that these records have seen.
+        let lacks_folder = memory.folder_files.is_none() && self.files.has_unobserved();
+        if lacks_folder {
+            self.files.read_folder(&mut memory.folder_files);
+        }
+        if memory.history.learn(self.edition, &self.writers.lock())
+            || has_new_obstacle
+            || lacks_folder
+        {
             memory.write(self.folder)?;
         }
         self.files.observed.write_sets()?;

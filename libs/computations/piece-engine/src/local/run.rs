@@ -347,7 +347,6 @@ impl LocalRun {
             self.end_early(pool);
         }
         pool.add_notes(feed.planner.finish(pool.context.commands.uses_index()).1);
-        pool.add_notes(pool.files.describe_unobserved());
         Ok(())
     }
 
@@ -363,8 +362,9 @@ impl LocalRun {
         }
         taint_race_losers(pool)?;
         let mut data = pool.folder.open_data()?;
-        self.note_changes(pool, &data)?;
+        let changes = self.note_changes(pool, &data)?;
         pool.tracker.lock().end_pieces(&data, join.is_some())?;
+        refuse_stale(pool, &changes);
         let is_joining = pool.tracker.lock().status.phase == Phase::Joining;
         if let Some(template) = join.filter(|_| is_joining) {
             let join = || {
@@ -372,6 +372,7 @@ impl LocalRun {
                     .map(|has_ended| _ = (!has_ended).then(|| self.end_early(pool)))
             };
             pool.supervise(report, join)?;
+            refuse_stale(pool, &changes);
             data = pool.folder.open_data()?;
         }
         pool.add_notes(
@@ -380,7 +381,8 @@ impl LocalRun {
                 .into_iter()
                 .chain(pool.files.list_notes()),
         );
-        if let Some(save) = &self.paths.save {
+        let is_stale = pool.tracker.lock().status.stale;
+        if !is_stale && let Some(save) = &self.paths.save {
             let records = data
                 .read_pieces()
                 .map(|state| Ok(state?.record))
@@ -413,6 +415,9 @@ impl LocalRun {
         {
             origin.commit = memory.commits.get(&newest_start).cloned();
         }
+        if pool.files.has_unobserved() || memory.folder_files.is_some() {
+            pool.files.read_folder(&mut memory.folder_files);
+        }
         memory.unsettled = None;
         if pool.tracker.lock().status.phase == Phase::Done {
             memory.history.complete(pool.edition, pool.start);
@@ -426,8 +431,8 @@ impl LocalRun {
         Ok(())
     }
 
-    /// Records how the files changed while the pieces ran.
-    fn note_changes(&self, pool: &Pool<'_>, data: &LocalData) -> Result<()> {
+    /// Records how the files changed while the pieces ran. Returns the changes that have made unobserved results stale.
+    fn note_changes(&self, pool: &Pool<'_>, data: &LocalData) -> Result<Vec<String>> {
         let notes =
             pool.files
                 .named
@@ -435,17 +440,19 @@ impl LocalRun {
         pool.add_notes(notes.into_iter().filter(|_| pool.files.has_unobserved()));
         let notes = pool.writers.lock().list_notes();
         pool.add_notes(notes);
-        pool.add_notes(find_replaced_input(pool, data)?.map(|path| {
-            format!("a piece has changed {path}, which a reused piece names, so the same command runs that one again")
-        }));
-        let code = pool
-            .changed_code
-            .lock()
-            .clone()
-            .filter(|_| pool.files.has_unobserved());
-        pool.add_notes(code.map(|code| {
-            format!("{code} changed while the pieces ran, so the same command runs them again")
-        }));
+
+        let mut faults = vec![];
+        if let Some(path) = find_replaced_input(pool, data)? {
+            faults.push(format!("a piece has changed {path}, which a reused piece names; start again, which repeats that one"));
+        }
+        if let Some(code) = &*pool.changed_code.lock()
+            && pool.files.has_unobserved()
+        {
+            faults.push(format!(
+                "{code} changed while the pieces ran; start again, which repeats them"
+            ));
+        }
+
         let orphan = self
             .executor
             .find_orphan()
@@ -458,7 +465,7 @@ impl LocalRun {
         pool.add_notes(orphan.map(|name| {
             format!("pieces have left processes such as `{name}` running in the background; their work is not part of the result{limits}")
         }));
-        Ok(())
+        Ok(faults)
     }
 
     fn end_early(&self, pool: &Pool<'_>) {
@@ -476,6 +483,25 @@ impl LocalRun {
                 .end(Phase::Interrupted, "the run was interrupted"),
         }
     }
+}
+
+/// Fails a run whose commands have succeeded, if its result is known to be stale. Further reasons become warnings.
+fn refuse_stale(pool: &Pool<'_>, changes: &[String]) {
+    let mut faults = pool.files.observed.list_faults();
+    faults.extend_from_slice(changes);
+    let mut faults = faults.into_iter();
+
+    let mut tracker = pool.tracker.lock();
+    let status = &mut tracker.status;
+    if matches!(status.phase, Phase::Done | Phase::Joining)
+        && let Some(fault) = faults.next()
+    {
+        status.phase = Phase::Failed;
+        status.stale = true;
+        status.error = Some(format!("the result is stale: {fault}"));
+    }
+    drop(tracker);
+    pool.add_notes(faults.map(|fault| format!("warning: {fault}")));
 }
 
 /// Stores the origins of the files that `--save` will write. Those of `--join` come from all pieces.

@@ -1,16 +1,17 @@
 //! Plans a start on this computer: reads the files of the run and of its pieces, and asks the planner.
 
-use std::{collections::HashSet, fs::File};
+use std::fs::{self, File};
 
 use jiff::Timestamp;
 use pieces::{
-    GPU_VARIABLE, IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceKind,
+    Fingerprint, IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceKind,
     PieceList, RawText, Record, Result, Source, Start, hash_value,
     local::{Description, PlanHead, PlanWriter, PlannedPiece, RunFolder, list_landmarks},
     packages::PACKAGES_PART,
     results::RunData as _,
     stored::FORMAT,
 };
+use rustix::fs::OFlags;
 
 use super::{
     LocalRun,
@@ -27,9 +28,7 @@ use crate::{
         Follower,
         fingerprint::{read_change_time, read_path},
     },
-    observe::{
-        ObservedFiles, StartFacts, Surroundings, VariableRules, WriteMemory, list_lookup_variables,
-    },
+    observe::{ObservedFiles, StartFacts, Surroundings, WriteMemory, list_lookup_variables},
     planner::{Decision, Planner},
 };
 
@@ -72,6 +71,11 @@ impl LocalRun {
             follower.settle_folders(&mut memory.shared, data, *killed)?;
         }
         let mut basis = follower.read_basis(&self.inputs, &memory.history, &mut memory.shared)?;
+        for (number, state) in read_open_files() {
+            let name = format!("the file with the descriptor {number}");
+            basis.signature.add(&name, &state.identify());
+            basis.settings = Some(hash_value(&(basis.settings, name, state.identify())));
+        }
         if let Some(packages) = &self.packages {
             basis.signature.add(PACKAGES_PART, &packages.requirements);
             basis.settings = Some(hash_value(&(basis.settings, &packages.requirements)));
@@ -81,19 +85,6 @@ impl LocalRun {
             hash_value(&(&basis.signature, &options.join)),
             start,
         );
-        let with_results = journal.map(JournalIndex::list_editions).unwrap_or_default();
-        let history = std::mem::take(&mut memory.history);
-        let planner = Planner::new(history, &with_results, &basis, options.reuse(), start)
-            .for_run(&self.description, commands);
-        let planner = if !options.no_observe && observer::is_observed() {
-            planner.within_observer()
-        } else {
-            planner
-        };
-        let mut exempt = HashSet::from_iter(follower.list_signed_variables());
-        if !self.gpus.is_empty() {
-            exempt.insert(GPU_VARIABLE.to_owned());
-        }
         let surroundings = Surroundings {
             folder,
             own: self.own_outputs.clone(),
@@ -101,17 +92,20 @@ impl LocalRun {
                 time: start,
                 settings: basis.settings,
                 ignored: self.paths.ignored.clone(),
+                keeps_results: options.keep_results,
                 has_lock,
             },
             command: self.description.show_command(),
             read_variable: &|name| self.executor.read_variable(name),
-            variables: VariableRules {
-                exempt,
-                secrets: options.secret.iter().cloned().collect(),
-            },
+            given: memory.last_start.given.clone(),
+            key: *memory.key.get_or_insert_with(rand::random),
         };
         let observed = ObservedFiles::open(surroundings, memory.writes.clone())?;
-        observed.add_scripts(follower.list_code());
+        let idle_since = if killed.is_some() {
+            find_last_sign_of_life(folder)
+        } else {
+            0
+        };
         if let Some((killed, data)) = killed.filter(|_| !options.again) {
             for state in data.read_pieces() {
                 state?
@@ -120,10 +114,28 @@ impl LocalRun {
                     .filter(|record| record.start == killed)
                     .for_each(|record| observed.note_unsettled(record));
             }
-            memory.writes = observed.settle_killed(killed, find_last_sign_of_life(folder));
+            memory.writes = observed.settle_killed(killed, idle_since);
         }
-        let variables_since = *memory.variables_since.get_or_insert(start);
-        let files = StartFiles::new(follower, observed, options.no_observe, variables_since);
+
+        basis.variables = observed.hash_environment();
+        let with_results = journal.map(JournalIndex::list_editions).unwrap_or_default();
+        let history = std::mem::take(&mut memory.history);
+        let mut planner = Planner::new(history, &with_results, &basis, options.reuse(), start)
+            .for_run(&self.description, commands);
+        if !options.no_observe && observer::is_observed() {
+            planner = planner.within_observer();
+        }
+
+        let mut files = StartFiles::new(
+            follower,
+            observed,
+            &self.own_outputs,
+            &self.paths,
+            options.no_observe,
+        );
+        if let Some(known) = &mut memory.folder_files {
+            files.find_edits(known, idle_since, folder, start)?;
+        }
         Ok((
             Opening {
                 description,
@@ -168,6 +180,11 @@ impl LocalRun {
         let known = memory.last_start.list.take().map(|(_, state)| state);
         memory.last_start = StartSettings {
             variables: list_lookup_variables().filter_map(read_own).collect(),
+            given: self
+                .description
+                .list_followed_variables()
+                .into_keys()
+                .collect(),
             ignored: self.paths.ignored.clone(),
             each: self
                 .paths
@@ -209,8 +226,14 @@ impl LocalRun {
         let (_, notes) = planner.finish(commands.uses_index());
         Ok(notes
             .into_iter()
-            .chain(files.describe_unobserved())
             .chain(files.list_notes())
+            .chain(
+                files
+                    .observed
+                    .list_faults()
+                    .iter()
+                    .map(|fault| format!("warning: {fault}")),
+            )
             .collect())
     }
 
@@ -287,10 +310,7 @@ impl LocalRun {
             true => ((planner.open_writers(), vec![]), Some((planner, plan))),
             false => (planner.finish(commands.uses_index()), None),
         };
-        let notes = notes
-            .into_iter()
-            .chain(files.describe_unobserved())
-            .chain(files.list_notes());
+        let notes = notes.into_iter().chain(files.list_notes());
         tracker.status.notes.splice(..0, notes);
         Ok((
             PlannedStart {
@@ -336,6 +356,31 @@ impl LocalRun {
             ..rest
         })
     }
+}
+
+/// Returns the files that the pieces inherit open for reading, as after `3<file`. No call of theirs names these.
+fn read_open_files() -> Vec<(u32, Fingerprint)> {
+    let read = |entry: fs::DirEntry| {
+        let number: u32 = entry
+            .file_name()
+            .to_str()?
+            .parse()
+            .ok()
+            .filter(|number| *number > 2)?;
+        let about = fs::read_to_string(format!("/proc/self/fdinfo/{number}")).ok()?;
+        let flags = about.lines().find_map(|line| line.strip_prefix("flags:"))?;
+        let flags = OFlags::from_bits_retain(u32::from_str_radix(flags.trim(), 8).ok()?);
+        if flags.intersects(OFlags::CLOEXEC | OFlags::WRONLY | OFlags::RDWR) {
+            return None;
+        }
+        Some((number, read_path(&entry.path(), None)?))
+    };
+    fs::read_dir("/proc/self/fd")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(read)
+        .collect()
 }
 
 /// Returns a time after which the killed start of a run has hardly written a file, in microseconds since 1970.

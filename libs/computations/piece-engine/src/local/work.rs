@@ -294,6 +294,7 @@ impl WorkerThread<'_> {
             let record = Record {
                 start: pool.start,
                 edition: pool.edition,
+                environment: Some(pool.files.observed.environment()),
                 began,
                 ended,
                 observed,
@@ -313,11 +314,7 @@ impl WorkerThread<'_> {
                 pool.files.hide_ignored(after),
                 &paths.earlier,
             );
-            let record = Record { seen, ..record };
-            Record {
-                variables: pool.files.hash_variables(listed, &record),
-                ..record
-            }
+            Record { seen, ..record }
         };
         records
             .into_iter()
@@ -343,9 +340,6 @@ impl WorkerThread<'_> {
             })
         };
         let named = &self.pool.files.named;
-        for listed in pieces {
-            self.pool.files.note_scripts(listed);
-        }
         let own_files = pieces
             .iter()
             .zip(paths)
@@ -360,7 +354,6 @@ impl WorkerThread<'_> {
                 .collect(),
             own_files: own_files.collect(),
             program: self.program.as_ref(),
-            own_command: named.find_own_command(&pieces[0]),
             list_patterns: &|| {
                 if pieces.len() == 1 {
                     named.list_patterns(&pieces[0])

@@ -120,8 +120,12 @@ impl ObservedFiles {
     /// Notes a finding that makes no piece run again.
     fn add_remark(&self, finding: Finding) {
         match finding {
-            Finding::SystemUpdate(path) => self.add_note("system", || {
-                format!("libraries or settings of the system, such as {path}, have changed since reused results were computed; add --again to compute them again")
+            Finding::LostLog(path) if self.places.is_in_working_folder(&path) => {
+                self.add_fault("lost log", &path, || describe_lost_log(&path))
+            }
+            // A temporary folder may end with its job.
+            Finding::LostLog(path) => self.add_note("lost log", || {
+                format!("warning: {}", describe_lost_log(&path))
             }),
             Finding::Outdated(file) => self.note_outdated(&file),
             Finding::Remark(topic, note) => self.add_note(topic, || note),
@@ -155,9 +159,7 @@ impl ObservedFiles {
             Finding::NewModule(path) => self
                 .would_import(&path, piece, observation, memory)
                 .then(|| format!("{path} is new")),
-            Finding::SystemUpdate(path) => Some(format!(
-                "{path} was updated, but updates of the system are ignored"
-            )),
+            Finding::LostLog(path) => Some(describe_lost_log(&path)),
             Finding::Outdated(file) => Some(format!(
                 "{} is outdated, because {}",
                 file.path,
@@ -202,15 +204,15 @@ impl ObservedFiles {
             };
             let mut counts = [0; 4];
             findings.retain(|finding| {
-                let (count, limit) = match finding {
-                    Finding::Change(_) => (&mut counts[0], MAX_SET_CHANGES),
-                    Finding::SystemUpdate(_) => (&mut counts[1], 1),
-                    Finding::Outdated(_) => (&mut counts[2], MAX_SET_CHANGES),
-                    Finding::Remark(..) => (&mut counts[3], MAX_SET_CHANGES),
+                let count = match finding {
+                    Finding::Change(_) => &mut counts[0],
+                    Finding::LostLog(_) => &mut counts[1],
+                    Finding::Outdated(_) => &mut counts[2],
+                    Finding::Remark(..) => &mut counts[3],
                     Finding::NewModule(_) => return true,
                 };
                 *count += 1;
-                *count <= limit
+                *count <= MAX_SET_CHANGES
             });
             memory.verdicts.insert(
                 id,
@@ -249,7 +251,7 @@ impl ObservedFiles {
         memory: &mut CheckMemory,
     ) -> bool {
         let mut own = ImportedNames::read(&observation.paths);
-        own.add_source(&self.command.replace(['\'', '"'], "\n"));
+        own.add_source(&self.command.replace(['\'', '"'], "\n"), true);
         piece
             .0
             .iter()
@@ -285,4 +287,10 @@ impl ObservedFiles {
         }
         imports
     }
+}
+
+fn describe_lost_log(path: &RawText) -> String {
+    format!(
+        "{path}, which reused pieces have written to, is gone; to make it again, use --again, and otherwise --ignore"
+    )
 }

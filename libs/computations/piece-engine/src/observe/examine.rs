@@ -17,7 +17,7 @@ use super::{
     links::hash_link,
     origins::{OWN_RUN, OutdatedFile},
     places::{is_named_log, is_sqlite_log},
-    states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
+    states::{MAX_INSPECTED_BYTES, read_stat},
 };
 use crate::follow::{
     fingerprint::{MAX_COMPARED_BYTES, stamp_file},
@@ -39,8 +39,8 @@ pub(super) enum Finding {
     Change(Cause),
     /// Python could import this file or package now.
     NewModule(RawText),
-    /// This file of the operating system has been updated.
-    SystemUpdate(RawText),
+    /// This file is gone, to which the piece has added.
+    LostLog(RawText),
     /// The file is unchanged, but its origin is not.
     Outdated(OutdatedFile),
     /// A finding that makes no piece run again, with its topic.
@@ -124,10 +124,20 @@ impl ObservedFiles {
     ) -> Option<PathState> {
         let ObservedPath(path, state) = observed;
         let (kind, now) = match state {
+            PathState::Variable(_) | PathState::Library(_) | PathState::Program(_)
+                if self.skips_lookups =>
+            {
+                return None;
+            }
             PathState::Variable(hash) => {
-                let (cause, now) = self.examine_variable(path, *hash)?;
-                findings.push(Finding::Change(cause));
-                return Some(PathState::Variable(now));
+                let now = self
+                    .lookups
+                    .find_changed_variable(path, *hash, &self.places)?;
+                let counts = !self.is_ignored(path.as_path());
+                (
+                    counts.then_some(CauseKind::Variable),
+                    PathState::Variable(if counts { now } else { *hash }),
+                )
             }
             PathState::Library(found) => {
                 let now = self.lookups.locate_library(path, &self.places);
@@ -162,12 +172,6 @@ impl ObservedFiles {
                 return (findings.len() > earlier_findings).then_some(NOTHING);
             }
             PathState::Tainted => (Some(CauseKind::Tainted), NOTHING),
-            PathState::System(state) => {
-                let has_changed =
-                    read_stat(path.as_path()).map(describe_system_file) != Some(*state);
-                findings.extend(has_changed.then(|| Finding::SystemUpdate(path.clone())));
-                return None;
-            }
             PathState::Listed(_) | PathState::Searched(_) => {
                 return self.examine_folder(viewer, path, state, findings);
             }
@@ -205,10 +209,7 @@ impl ObservedFiles {
         if path.as_path().exists() {
             return self.is_made_again(path).then_some(CauseKind::OutputChanged);
         } else if !is_named_log(path) && !self.was_removed(path) {
-            let note = format!(
-                "warning: {path}, which reused pieces have written to, is gone; to make it again, use --again"
-            );
-            findings.push(Finding::Remark("lost log", note));
+            findings.push(Finding::LostLog(path.clone()));
         }
         None
     }
@@ -258,7 +259,15 @@ impl ObservedFiles {
             PathState::Inspected(before) => {
                 compare(before, MAX_INSPECTED_BYTES, PathState::Inspected, of_input)
             }
-            PathState::Cached(_) if !is_file || self.writes.lock().is_scratch(path) => return None,
+            PathState::System(before) => {
+                compare(before, MAX_COMPARED_BYTES, PathState::System, of_input)
+            }
+            PathState::Cached(before) if !is_file => {
+                return self
+                    .was_outdated(viewer, path, *before)
+                    .then_some((Some(CauseKind::Gone), other));
+            }
+            PathState::Cached(_) if self.writes.lock().is_scratch(path) => return None,
             PathState::Cached(before) => {
                 compare(before, MAX_COMPARED_BYTES, PathState::Cached, of_input)
             }

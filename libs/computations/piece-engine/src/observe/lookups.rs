@@ -1,4 +1,4 @@
-//! What a piece depends on besides files: where the search paths lead, and the exported functions of bash.
+//! What a piece depends on besides files: where the search paths lead.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -11,14 +11,15 @@ use std::{
 use parking_lot::Mutex;
 use pieces::{RawText, hash_value, template::names::remove_dots};
 
-use super::places::Places;
-use crate::{
-    follow::search_program,
-    shell_functions::{self, FUNCTION_PREFIX},
+use super::{
+    places::Places,
+    variables::{VariableKey, hash_variable},
 };
+use crate::follow::search_program;
 
 /// Interpreters and their starters, without versions, with the variables by which they find modules.
-const MODULE_VARIABLES: [(&str, &[&str]); 15] = [
+const MODULE_VARIABLES: [(&str, &[&str]); 16] = [
+    ("uv", &["VIRTUAL_ENV"]),
     ("pyenv", &["PYENV_VERSION"]),
     ("rbenv", &["RBENV_VERSION"]),
     ("python", &["PYTHONPATH", "PYTHONHOME"]),
@@ -54,14 +55,6 @@ pub(crate) fn list_lookup_variables() -> impl Iterator<Item = &'static str> {
         .chain(["PATH", LIBRARY_VARIABLE])
 }
 
-/// Returns true if a piece may depend on a variable that none of its scripts names.
-pub(super) fn is_lookup_variable(name: &str) -> bool {
-    name.starts_with(FUNCTION_PREFIX)
-        || MODULE_VARIABLES
-            .iter()
-            .any(|(_, names)| names.contains(&name))
-}
-
 /// What the kernel does for a program without a call that could be seen.
 #[derive(Clone, Default)]
 pub(super) struct ProgramHead {
@@ -69,25 +62,22 @@ pub(super) struct ProgramHead {
     pub interpreter: Option<PathBuf>,
     /// True for a 32-bit program, whose calls the filter lets pass.
     pub is_foreign: bool,
-    /// True for bash under any name.
-    pub is_bash: bool,
 }
 
 /// Threads may share it.
 pub(super) struct Lookups {
     variables: BTreeMap<&'static str, OsString>,
+    key: VariableKey,
     /// Every search for a program begins in this folder.
     first_folder: PathBuf,
     programs: Mutex<HashMap<RawText, Option<RawText>>>,
     libraries: Mutex<HashMap<RawText, Option<RawText>>>,
-    /// Hashes of the exported functions by their variables, and under [`FUNCTION_PREFIX`] that of their names.
-    functions: BTreeMap<String, u64>,
     /// By the stamps of the programs.
     heads: Mutex<HashMap<u64, ProgramHead>>,
 }
 
 impl Lookups {
-    pub fn new(read_variable: &dyn Fn(&str) -> Option<OsString>) -> Self {
+    pub fn new(read_variable: &dyn Fn(&str) -> Option<OsString>, key: VariableKey) -> Self {
         let read = |name| Some((name, read_variable(name).filter(|value| !value.is_empty())?));
         let variables: BTreeMap<_, _> = list_lookup_variables().filter_map(read).collect();
         let first = variables
@@ -95,17 +85,12 @@ impl Lookups {
             .and_then(|path| std::env::split_paths(path).next())
             .unwrap_or_default();
         let first_folder = remove_dots(&std::env::current_dir().unwrap_or_default().join(first));
-        let mut functions = shell_functions::hash_exported();
-        functions.insert(
-            FUNCTION_PREFIX.to_owned(),
-            hash_value(&Vec::from_iter(functions.keys())),
-        );
         Self {
             variables,
             first_folder,
             programs: Mutex::default(),
             libraries: Mutex::default(),
-            functions,
+            key,
             heads: Mutex::default(),
         }
     }
@@ -144,25 +129,27 @@ impl Lookups {
             .clone()
     }
 
-    /// Returns a hash of the value of a variable that a move of the project keeps; 0 if it is not set.
+    /// Returns a hash of a search path; 0 if it is not set.
     pub fn hash_variable(&self, name: &str, places: &Places) -> u64 {
-        let hash =
-            |value: &OsString| hash_value(&places.remove_working_folder(value.as_encoded_bytes()));
-        if is_lookup_variable(name) {
-            return self
-                .variables
-                .get(name)
-                .map(hash)
-                .or_else(|| self.functions.get(name).copied())
-                .unwrap_or(0);
-        }
-        // The variables that Marea sets for the commands do not count.
-        std::env::var_os(name).as_ref().map_or(0, hash)
+        self.variables
+            .get(name)
+            .map_or(0, |value| hash_variable(self.key, value, places))
     }
 
-    /// Returns the variables of the exported functions, and one that changes with their names.
-    pub fn list_functions(&self) -> impl Iterator<Item = &str> {
-        self.functions.keys().map(String::as_str)
+    /// Returns the hash of a search path if it differs from a recorded one. Records before stored format 8 have hashes
+    /// without a key, and also other variables.
+    pub fn find_changed_variable(
+        &self,
+        name: &RawText,
+        recorded: u64,
+        places: &Places,
+    ) -> Option<u64> {
+        let name = list_lookup_variables().find(|own| own.as_bytes() == name.0)?;
+        let now = self.hash_variable(name, places);
+        let hash_without_key =
+            |value: &OsString| hash_value(&places.remove_working_folder(value.as_encoded_bytes()));
+        (now != recorded && self.variables.get(name).map(hash_without_key) != Some(recorded))
+            .then_some(now)
     }
 
     /// Returns the variables by which a program finds modules.
@@ -216,11 +203,9 @@ impl Lookups {
                     .find(|word| !word.is_empty())
             });
             let interpreter = word.map(|word| RawText(word.to_vec()).as_path().to_owned());
-            let is_bash = fs::canonicalize(program).is_ok_and(|real| real.ends_with("bash"));
             ProgramHead {
                 interpreter,
                 is_foreign: head.starts_with(b"\x7fELF\x01"),
-                is_bash,
             }
         };
         self.heads.lock().entry(stamp).or_insert_with(read).clone()

@@ -1,14 +1,17 @@
 //! Decides whether a new module of Python concerns a piece.
 //!
 //! Python lists a folder once, and then looks for modules in that list, so its searches in vain are not seen. A new
-//! module counts if the code of the piece imports its name.
-//!
-//! It also counts if a value of the piece is that name. A new `.pth` file repeats all pieces that use its environment.
+//! module counts if the piece may have asked for it: its code imports that name, one of its values or small files has
+//! the name, or the user's own code computes the name of an import. A new `.pth` file always counts.
 
 #[cfg(test)]
 mod tests;
 
-use std::{collections::HashSet, fs, path::Path};
+use std::{
+    collections::HashSet,
+    fs,
+    path::{Path, PathBuf},
+};
 
 use observer::FolderEntry;
 use pieces::{
@@ -17,12 +20,24 @@ use pieces::{
 };
 
 /// Functions that import the module whose name is their first argument.
-const IMPORT_CALLS: [&str; 4] = [
+const IMPORT_CALLS: [&str; 6] = [
+    "importorskip(",
+    "run_module(",
     "import_module(",
     "__import__(",
     "find_spec(",
     "import_optional_dependency(",
 ];
+
+/// Parts of the paths of installed code. The last is Marea's own, which may be in `PYTHONPATH`.
+const INSTALLED_PARTS: [&str; 4] = [
+    "/site-packages/",
+    "/dist-packages/",
+    "/lib/python3",
+    "/marea/_",
+];
+/// Size up to which a file may be a setting that names a module.
+const MAX_SETTING_BYTES: u64 = 64 << 10;
 
 /// Returns the sorted names of the modules and packages in a folder, and of the files `.pth`.
 pub(super) fn list_modules(folder: &Path, entries: &[FolderEntry]) -> Vec<RawText> {
@@ -52,6 +67,10 @@ pub(super) struct ImportedNames {
     top: HashSet<String>,
     /// All words of its imports, which may be modules within packages.
     inner: HashSet<String>,
+    /// True if the user's code computes the name of a module.
+    is_computed: bool,
+    /// The user's other files, which may tell installed code what to import.
+    settings: Vec<PathBuf>,
 }
 
 fn split_words(text: &str) -> impl Iterator<Item = &str> {
@@ -71,21 +90,29 @@ impl ImportedNames {
             ) {
                 continue;
             }
+
+            let text = path.to_string_lossy();
+            let is_own = !INSTALLED_PARTS.iter().any(|part| text.contains(part));
             let extension = path.extension().unwrap_or_default();
             // A script may have no extension.
             if extension == "py" || (extension.is_empty() && is_python_script(path)) {
-                names.add_source(&String::from_utf8_lossy(
-                    &fs::read(path).unwrap_or_default(),
-                ));
+                names.add_source(&read_text(path), is_own);
+            } else if is_own
+                && path.is_relative()
+                && state
+                    .fingerprint()
+                    .is_some_and(|state| state.bytes <= MAX_SETTING_BYTES)
+            {
+                names.settings.push(path.to_owned());
             }
         }
         names
     }
 
-    pub fn add_source(&mut self, source: &str) {
-        let statements = source
-            .split(['\n', ';', ':'])
-            .filter(|text| text.contains("import") || text.contains("find_spec"));
+    pub fn add_source(&mut self, source: &str, is_own: bool) {
+        let statements = source.split(['\n', ';', ':']).filter(|text| {
+            text.contains("import") || IMPORT_CALLS.iter().any(|call| text.contains(call))
+        });
         for statement in
             statements.map(|statement| statement.trim_start_matches([' ', '\t', '\'', '"']))
         {
@@ -101,7 +128,12 @@ impl ImportedNames {
                 .iter()
                 .filter_map(|call| statement.split_once(call))
                 .map(|(_, rest)| rest);
-            modules.extend(arguments.filter_map(|rest| rest.strip_prefix(['"', '\''])));
+            for argument in arguments {
+                self.is_computed |= is_own && !is_literal(argument);
+                modules.extend(argument.strip_prefix(['"', '\'']));
+            }
+            self.is_computed |= is_own && statement.contains("exec(");
+
             let absolute = modules
                 .iter()
                 .filter(|module| !module.trim_start().starts_with('.'));
@@ -126,11 +158,26 @@ impl ImportedNames {
         let file_name = module.file_name().unwrap_or_default().to_string_lossy();
         let name = file_name.split('.').next().unwrap_or_default();
         let is_in_package = || module.with_file_name("__init__.py").exists();
-        file_name.ends_with(".pth")
+        let names_it = |path: &PathBuf| split_words(&read_text(path)).any(|word| word == name);
+        self.is_computed
+            || file_name.ends_with(".pth")
             || ["__init__", "sitecustomize", "usercustomize"].contains(&name)
             || self.top.contains(name)
             || (self.inner.contains(name) && is_in_package())
+            || self.settings.iter().any(names_it)
     }
+}
+
+/// Returns true if the arguments of a call begin with a whole string.
+fn is_literal(arguments: &str) -> bool {
+    let rest = arguments
+        .strip_prefix(['"', '\''])
+        .and_then(|text| text.split_once(['"', '\'']));
+    rest.is_some_and(|(_, rest)| rest.trim_start().starts_with([')', ',']))
+}
+
+fn read_text(path: &Path) -> String {
+    String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned()
 }
 
 fn is_python_script(path: &Path) -> bool {

@@ -1,8 +1,8 @@
 //! Finds the piece that has written a file, in any run of the working folder. The submodules draw the conclusions.
 //!
 //! A piece that loads a cache, resumes a checkpoint or reads an earlier step's output never opens the files that those
-//! were made from. So its piece record alone cannot show that its result is outdated. Marea only warns about an
-//! outdated file and deletes nothing, because it cannot know that the file may be made again.
+//! were made from. So its piece record alone cannot show that its result is outdated. A run fails for an
+//! outdated file, but deletes nothing, because it cannot know that the file may be made again.
 //!
 //! Each run appends to a log of its own, so the run's lock is enough, and deleting a run deletes its origins. Each
 //! start reads the logs of all runs of its folder, and keeps about 250 bytes per written file in memory. An origin ends

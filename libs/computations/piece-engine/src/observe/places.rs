@@ -67,7 +67,7 @@ const CACHE_SIGNATURE: &[u8; 43] = b"Signature: 8a477f597d28d172789f06886806bc55
 pub(super) enum PathClass {
     /// It never counts.
     Incidental,
-    /// A change gets a note.
+    /// It counts only if it is read, and makes no other file outdated.
     System,
     /// It counts only as long as it exists, and only if no piece writes it.
     Cache,
@@ -115,7 +115,7 @@ fn strip_folder<'p>(path: &'p Path, folder: &Path) -> Option<&'p [u8]> {
 }
 
 /// Returns true for an entry of a folder that says nothing about its content, such as the backup of an editor.
-pub(super) fn is_incidental_entry(name: &[u8]) -> bool {
+pub(crate) fn is_incidental_entry(name: &[u8]) -> bool {
     let is_swap_file =
         name.starts_with(b".") && (name.ends_with(b".swp") || name.ends_with(b".swo"));
     INCIDENTAL_NAMES.contains(&name)
@@ -318,7 +318,7 @@ impl Places {
     }
 
     /// Returns an absolute path without the folders that it shares with the project. Their names say nothing about it.
-    pub fn strip_common_folders<'p>(&self, path: &'p Path) -> &'p [u8] {
+    fn strip_common_folders<'p>(&self, path: &'p Path) -> &'p [u8] {
         let below = || {
             self.here
                 .ancestors()
@@ -327,20 +327,6 @@ impl Places {
         self.strip_working_folder(path)
             .or_else(below)
             .unwrap_or(path.as_os_str().as_encoded_bytes())
-    }
-
-    /// Returns true for a path in a hidden folder of the home folder, where version managers install programs.
-    pub fn is_tool_of_home(&self, path: &Path) -> bool {
-        let Some(rest) = self.home.as_ref().and_then(|home| strip_folder(path, home)) else {
-            return false;
-        };
-        let is_own = [&b".config/"[..], b".local/bin/"]
-            .iter()
-            .any(|folder| rest.starts_with(folder));
-        rest.starts_with(b".")
-            && rest.contains(&b'/')
-            && !is_own
-            && self.strip_common_folders(path).len() >= rest.len()
     }
 
     /// Returns true for the folder in `OLDPWD`, which bash looks at when it starts.

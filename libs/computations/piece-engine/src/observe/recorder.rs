@@ -42,8 +42,6 @@ pub(crate) struct RecordedPiece<'p> {
     pub own_files: Vec<&'p SeenPath>,
     /// The program that Marea has looked up in `PATH` for it.
     pub program: Option<&'p RawText>,
-    /// The text of its command, unless all pieces have the same one.
-    pub own_command: Option<&'p [u8]>,
     /// Returns all patterns that the shell of the command expands; none if they are not known.
     pub list_patterns: &'p dyn Fn() -> Vec<RawText>,
     /// Returns the observation of its last success.
@@ -277,12 +275,6 @@ impl<'f> Recorder<'f> {
         let find_patterns = |folder: &RawText| select_patterns(&(piece.list_patterns)(), folder);
         let texts = LazyCell::new(|| ValueTexts::new(&piece.listed.piece, &files.places));
         let has_value = &|path: &RawText| texts.find_form(&path.0).is_some();
-        let variables = match owner {
-            TraceOwner::Command | TraceOwner::Opening => {
-                files.list_command_variables(piece.own_command)
-            }
-            TraceOwner::Resident => Default::default(),
-        };
         let mut found = UseReader {
             files,
             piece: piece.listed.id,
@@ -301,7 +293,8 @@ impl<'f> Recorder<'f> {
             links: HashSet::new(),
             found: ReadUses::new(trace.blind_spot),
         }
-        .read_all(&trace.files, &variables);
+        .read_all(&trace.files);
+        found.has_connected = trace.has_connected;
         if trace.has_forgotten_folders {
             self.listed.clear();
         }
@@ -318,7 +311,7 @@ impl<'f> Recorder<'f> {
         found
     }
 
-    /// Warns about the files that simultaneous pieces have overwritten and read.
+    /// Reports the files that simultaneous pieces have overwritten and read.
     fn find_races(&mut self, piece: &RecordedPiece<'_>, found: &mut ReadUses) {
         if found.shared.is_empty() {
             return;
@@ -332,14 +325,10 @@ impl<'f> Recorder<'f> {
             began,
             ended: self.ended,
         };
-        for (path, used) in found
-            .shared
-            .drain(..)
-            .filter(|(path, _)| !self.files.is_ignored(path.as_path()))
-        {
-            if races.add(&path, period, used) {
-                self.files.add_note("race", || {
-                    format!("warning: simultaneous pieces have overwritten and read {path}, so their results may be mixed up; give each piece a file of its own, or use --workers 1, and start again")
+        for (path, used) in found.shared.drain(..) {
+            if !self.files.is_ignored(path.as_path()) && races.add(&path, period, used) {
+                self.files.add_fault("race", &path, || {
+                    format!("simultaneous pieces have overwritten and read {path}, so their results may be mixed up; give each piece a file of its own, or use --workers 1, and start again")
                 });
             }
         }
@@ -381,7 +370,7 @@ impl<'f> Recorder<'f> {
                 number,
             );
         }
-        // The next start warns as long as such a file is outdated.
+        // The next start fails as long as such a file is outdated.
         for (path, order) in std::mem::take(&mut found.continued) {
             let state = files
                 .states

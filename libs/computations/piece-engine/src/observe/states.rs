@@ -25,15 +25,6 @@ pub(super) fn read_stat(path: &Path) -> Option<FileStat> {
     fs::metadata(path).ok().as_ref().map(FileStat::from)
 }
 
-/// Returns the state of a file of the system without reading it. An update changes its size or its time.
-pub(super) fn describe_system_file(stat: FileStat) -> Fingerprint {
-    Fingerprint {
-        modified: stat.modified.0 as u64,
-        bytes: stat.bytes,
-        ..Fingerprint::default()
-    }
-}
-
 impl StateReader {
     /// Returns the fingerprint of a file that is compared by content up to `limit` bytes. `known` is an earlier one.
     pub fn read(

@@ -23,17 +23,17 @@ use pieces::{
 use self::{
     caches::CacheUse,
     checks::TimeChecks,
-    written::{has_written, is_lock},
+    written::{has_lock_name, has_written, is_lock},
 };
 pub(super) use self::{caches::TraceCaches, found::ReadUses};
 use super::{
-    NamedVariable, ObservedFiles,
+    ObservedFiles, hash_quickly,
     links::{Links, hash_link},
     listings::ListedFolders,
     lookups::Lookups,
     places::{PathClass, is_in_hidden_folder},
     races::SharedUse,
-    states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
+    states::{MAX_INSPECTED_BYTES, read_stat},
 };
 use crate::follow::{
     fingerprint::{MAX_COMPARED_BYTES, describe_attributes, stamp_file},
@@ -107,6 +107,8 @@ struct Neighbors<'t> {
     compiled: HashSet<&'t OsStr>,
     /// The last state of each lock that was renamed, by the path without `.lock`.
     renamed_locks: HashMap<&'t [u8], FileStat>,
+    /// The locks that it has created.
+    locks: Vec<&'t FileUse>,
     /// The files that existed and were removed or renamed, by their inodes.
     moved: HashMap<u64, FileStat>,
     /// State now of each path that was opened for writing.
@@ -160,6 +162,12 @@ impl<'t> Neighbors<'t> {
                     Some((file, **used.last_read.as_ref()?))
                 })
                 .collect(),
+            locks: uses
+                .iter()
+                .filter(|used| {
+                    used.before.is_none() && used.has_any(&WRITES) && has_lock_name(&used.path)
+                })
+                .collect(),
             moved: uses
                 .iter()
                 .filter(|used| used.has_any(&[Access::Remove]))
@@ -171,16 +179,21 @@ impl<'t> Neighbors<'t> {
         }
     }
 
+    /// Returns true for a source of Python whose bytecode the piece has opened. Python only inspects such a source.
+    fn is_imported(&self, path: &Path) -> bool {
+        path.extension().is_some_and(|extension| extension == "py")
+            && path
+                .file_prefix()
+                .is_some_and(|module| self.compiled.contains(module))
+    }
+
     fn has_children(&self, folder: &Path) -> bool {
         self.parents.contains(folder.as_os_str().as_encoded_bytes())
     }
 }
 
 impl UseReader<'_, '_> {
-    /// `variables` are those that the command names.
-    pub fn read_all(mut self, uses: &[FileUse], variables: &[NamedVariable]) -> ReadUses {
-        self.add_variables(variables);
-
+    pub fn read_all(mut self, uses: &[FileUse]) -> ReadUses {
         let mut neighbors = Neighbors::new(uses);
         neighbors
             .relative_folders
@@ -231,12 +244,6 @@ impl UseReader<'_, '_> {
         self.found.add(self.order, ObservedPath(path, state));
     }
 
-    fn add_variables(&mut self, variables: &[NamedVariable]) {
-        variables
-            .iter()
-            .for_each(|variable| self.found.add(self.order, variable.to_observed()));
-    }
-
     /// Adds the search in `PATH` that an access begins, and what a program needs without a call of its own.
     fn read_lookups(&mut self, used: &FileUse) {
         let ObservedFiles {
@@ -272,7 +279,6 @@ impl UseReader<'_, '_> {
             };
             variables.extend(Lookups::list_module_variables(&program));
             let head = lookups.read_head(&program, stamp_file(stat));
-            variables.extend(lookups.list_functions().filter(|_| head.is_bash));
             if head.is_foreign {
                 self.found.blind_spot = Some(format!(
                     "it runs `{}`, a 32-bit program",
@@ -338,9 +344,13 @@ impl UseReader<'_, '_> {
                 let read = used.found.filter(|stat| {
                     stat.kind == FileKind::File && used.has_any(&[Access::Read, Access::Run])
                 });
-                read.into_iter().for_each(|stat| {
-                    self.add(name(), PathState::System(describe_system_file(stat)))
-                });
+                if let Some(stat) = read {
+                    let state = self
+                        .files
+                        .states
+                        .read(&used.path, stat, None, MAX_COMPARED_BYTES);
+                    self.add(name(), PathState::System(state));
+                }
             }
             (_, Some(after)) if has_written(used, *after) => {
                 self.read_write(used, name(), *after, class, neighbors)
@@ -474,31 +484,16 @@ impl UseReader<'_, '_> {
         if used.has_any(&[Access::Run, Access::ProbeRun]) && !is_executable(&used.path) {
             self.add(name.clone(), PathState::NotExecutable);
         }
+        let is_glanced = !is_read && !neighbors.is_imported(&used.path);
+        if is_glanced {
+            self.found.glanced.insert(hash_quickly(&name));
+        }
         if !is_read && !used.has_any(&[Access::Stat]) {
             if used.has_any(&[Access::Probe, Access::ProbeRun]) {
                 self.add_carrier(used, &name, class, Some(describe_stamp(stat)));
                 (class != PathClass::Cache).then(|| self.add(name, PathState::FileExists));
             }
             return;
-        }
-
-        // Python only inspects a source whose bytecode is current.
-        let is_imported = || {
-            used.path
-                .extension()
-                .is_some_and(|extension| extension == "py")
-                && used
-                    .path
-                    .file_prefix()
-                    .is_some_and(|module| neighbors.compiled.contains(module))
-        };
-        if class == PathClass::Plain
-            && (is_read || is_imported())
-            && let Some(variables) =
-                self.files
-                    .list_script_variables(&used.path, stat, used.has_any(&[Access::Run]))
-        {
-            self.add_variables(&variables);
         }
 
         if self.is_surveyed
@@ -542,6 +537,12 @@ impl UseReader<'_, '_> {
                 None,
                 MAX_COMPARED_BYTES,
             )),
+            // The piece may report the time of its own file.
+            Some(now)
+                if is_glanced && self.named.contains(&used.path) && (self.has_value)(&name) =>
+            {
+                PathState::Inspected(describe_attributes(now))
+            }
             Some(now) => PathState::Inspected(self.files.states.read(
                 &used.path,
                 now,

@@ -94,11 +94,8 @@ impl Writes {
         self.memory.logs.get(path).copied()
     }
 
-    /// Notes the logs that their writers also read, and that somebody else has changed. Returns the first.
-    pub fn note_edited_logs(
-        &mut self,
-        read: impl Fn(&Path) -> Option<Fingerprint>,
-    ) -> Option<RawText> {
+    /// Notes the logs that their writers also read, and that somebody else has changed.
+    pub fn note_edited_logs(&mut self, read: impl Fn(&Path) -> Option<Fingerprint>) {
         let memory = &mut self.memory;
         for path in &memory.read_logs {
             let left = memory
@@ -113,7 +110,13 @@ impl Writes {
                 memory.edited_logs.insert(path.clone());
             }
         }
-        memory.edited_logs.first().cloned()
+    }
+
+    /// Lets the reused results count despite these edits, also at later starts.
+    pub fn accept_edited_logs(&mut self) {
+        for path in std::mem::take(&mut self.memory.edited_logs) {
+            self.memory.logs.insert(path, None);
+        }
     }
 
     pub fn refreshes(&mut self) -> &mut Refreshes {
@@ -286,8 +289,8 @@ impl Writes {
         memory.clone()
     }
 
-    /// Returns remarks about the changes during this start.
-    pub fn list_notes(&self, is_ignored: impl Fn(&RawText) -> bool) -> Vec<String> {
+    /// Returns the changes that have made the result stale: during this start, or of a log that reused pieces have read.
+    pub fn list_faults(&self, is_ignored: impl Fn(&RawText) -> bool) -> Vec<String> {
         let is_temporary = |path: &RawText| {
             self.users
                 .get(&identify(path))
@@ -309,15 +312,29 @@ impl Writes {
             .filter(counts)
             .chain(self.memory.logs.keys().filter(is_outdated));
         let changed = changed.into_iter().find(|path| !is_ignored(path)).map(|path| {
-            format!(
-                "{path} changed while the pieces ran, so the same command runs those again that have read it before"
-            )
+            format!("{path} changed while the pieces ran; start again, which repeats those that have read it before, or use --ignore")
         });
-        let log = self.doubtful_log.iter().filter(|path| !is_ignored(path)).map(|path| {
-            format!(
-                "several pieces read and write {path}, so it counts as a log; after you have changed it, use --again"
-            )
+
+        let is_reused = |path: &RawText| {
+            self.users
+                .get(&identify(path))
+                .is_some_and(|users| users.is_used_by_reused)
+        };
+        let mut edited = self.memory.edited_logs.iter();
+        let edited = edited.find(|path| is_reused(path) && !is_ignored(path)).map(|path| {
+            format!("{path} has changed, and several pieces read and write it; use --again, or --keep-results if their results do not depend on the change")
         });
-        changed.into_iter().chain(log).collect()
+        changed.into_iter().chain(edited).collect()
+    }
+
+    /// Returns a remark if an input has become a log during this start.
+    pub fn describe_new_log(&self, is_ignored: impl Fn(&RawText) -> bool) -> Option<String> {
+        let path = self
+            .doubtful_log
+            .as_ref()
+            .filter(|path| !is_ignored(path))?;
+        Some(format!(
+            "several pieces read and write {path}, so it counts as a log; after you have changed it, use --again"
+        ))
     }
 }

@@ -108,6 +108,28 @@ struct CauseGroup {
     has_other_paths: bool,
 }
 
+impl CauseGroup {
+    /// Returns the reason, and how to keep the results if it may be no real one.
+    fn describe(&self) -> String {
+        let reason = self.first.describe(self.has_other_paths);
+        let remedy = match self.first.kind {
+            CauseKind::Variable | CauseKind::Edited if !self.has_other_paths => {
+                format!(
+                    "if that does not matter, --ignore {} keeps the results",
+                    self.first.path
+                )
+            }
+            CauseKind::Variable | CauseKind::Variables | CauseKind::Edited => {
+                "--ignore leaves out those that do not matter, and keeps the results".to_owned()
+            }
+            CauseKind::LargeFolder => "leave large folders out with --ignore".to_owned(),
+            CauseKind::UnknownVariables => "--keep-results keeps the results".to_owned(),
+            _ => return reason,
+        };
+        format!("{reason}; {remedy}")
+    }
+}
+
 /// Counts the reasons of a start.
 #[derive(Default)]
 pub(super) struct Causes(BTreeMap<CauseKind, CauseGroup>);
@@ -124,6 +146,15 @@ impl Causes {
         group.has_other_paths |= group.first.path != cause.path;
     }
 
+    /// Returns the sentence about variables, without a number of pieces.
+    pub fn describe_variables(&self) -> Option<String> {
+        let group = self
+            .0
+            .values()
+            .find(|group| group.first.is_about_variables())?;
+        Some(format!("pieces run again, because {}", group.describe()))
+    }
+
     /// Returns one sentence per kind of reason.
     pub fn describe(&self, uses_index: bool) -> impl Iterator<Item = String> {
         self.0.values().map(move |group| {
@@ -135,10 +166,7 @@ impl Causes {
                     format!("{pieces} {is} new, unfinished, or at another {{index}}")
                 }
                 CauseKind::New => format!("{pieces} {is} new or unfinished"),
-                _ => format!(
-                    "{pieces} {runs} again, because {}",
-                    group.first.describe(group.has_other_paths)
-                ),
+                _ => format!("{pieces} {runs} again, because {}", group.describe()),
             }
         })
     }

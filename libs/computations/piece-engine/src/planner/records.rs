@@ -34,9 +34,8 @@ impl Planner {
         let first = own
             .or_else(|| successes.iter().position(is_donated))
             .map(|position| successes.remove(position));
-        // An observed result does not depend on the scripts that it has not used.
         successes.retain(|record| {
-            record.edition != self.edition && self.history.may_adopt(record, self.settings)
+            record.edition != self.edition && self.history.may_adopt(record, self.edition)
         });
         let first =
             first.map(|record| (record.edition != self.edition || self.keeps_edition, record));
@@ -62,7 +61,7 @@ impl Planner {
     fn check_record(
         &mut self,
         listed: &ListedPiece,
-        record: Record,
+        mut record: Record,
         is_of_kept_edition: bool,
         files: &dyn FileView,
     ) -> Result<Decision, Cause> {
@@ -80,7 +79,16 @@ impl Planner {
         } else if self.pipefail && record.pipe_error.is_some() {
             return Err(Cause::without_path(CauseKind::PipeError));
         }
+
         let keeps_shared = self.reuse == Reuse::DespiteChanges;
+        let around = files.find_change_around(&record);
+        if let Some(cause) = around
+            .as_ref()
+            .filter(|cause| cause.is_about_variables() && !keeps_shared)
+        {
+            return Err(cause.clone());
+        }
+
         let observed = record
             .observed
             .as_ref()
@@ -90,11 +98,13 @@ impl Planner {
             true => vec![],
             false => self.check_named(listed, &record, &mut kept, files)?,
         };
-        let variables = files.check_variables(listed, &record);
-        match variables.change {
-            Some(cause) if keeps_shared => _ = kept.get_or_insert(cause),
-            Some(cause) => return Err(cause),
-            None => {}
+        if let Some(cause) = around {
+            if !keeps_shared {
+                return Err(cause);
+            }
+            kept.get_or_insert(cause);
+            record.environment = files.environment();
+            record.kept_at = self.start;
         }
 
         let is_kept = kept.is_some() || is_of_kept_edition;
@@ -106,15 +116,13 @@ impl Planner {
             self.kept_earlier += 1;
             self.kept_changes = self.kept_changes.max(kept_changes);
         }
-        let is_current =
-            seen == record.seen && renewed.is_none() && variables.renewed.is_none() && !is_kept;
+        let is_current = seen == record.seen && renewed.is_none() && !is_kept;
         Ok(
             match is_current && !record.is_format1 && record.edition == self.edition {
                 true => Decision::Reuse(record),
                 false => Decision::Refresh(Record {
                     seen,
                     observed: renewed.map(Box::new).or(record.observed),
-                    variables: variables.renewed.or(record.variables),
                     kept_changes,
                     edition: self.edition,
                     is_format1: false,
@@ -183,13 +191,11 @@ pub fn find_joined(
         }
     }
 
-    let variables = files.check_variables(&listed, &record);
-    if variables.change.is_some() {
-        return Err(variables.change);
+    if let Some(cause) = files.find_change_around(&record) {
+        return Err(Some(cause));
     }
     Ok(Record {
         observed: renewed.map(Box::new).or(record.observed),
-        variables: variables.renewed.or(record.variables),
         ..record
     })
 }

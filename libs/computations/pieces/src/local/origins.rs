@@ -15,7 +15,7 @@ use super::{LocalRuns, RunFolder, path_sets::NeededSets};
 use crate::{
     Fingerprint, IoContext as _, RawText, Result, Start,
     frames::{FrameReader, append_frame},
-    observed::Observation,
+    observed::{Observation, SetId},
     stored::{Stored, is_default, read_named},
 };
 
@@ -70,6 +70,9 @@ pub struct FileVersion {
     /// False if the file existed before any piece wrote it. Earlier versions of Marea have not stored that.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_created: Option<bool>,
+    /// True for a cache that its program has collected from many files, and has then written under a lock.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_index: bool,
 }
 
 impl FileVersion {
@@ -100,6 +103,9 @@ pub struct Origin {
     pub has_failed: bool,
     /// [Hash](crate::plan::Basis::settings) of the command and its settings.
     pub settings: u64,
+    /// The set with its variables.
+    #[serde(skip_serializing_if = "is_default")]
+    pub environment: Option<SetId>,
     /// The arguments of `--ignore`.
     #[serde(skip_serializing_if = "is_default")]
     pub ignored: Vec<RawText>,
@@ -252,6 +258,7 @@ impl RunFolder {
         let mut kept = vec![];
         for origin in offsets.into_iter().filter_map(|offset| log.read(offset)) {
             origin.reads.iter().for_each(|part| sets.add(part));
+            sets.add_environment(origin.environment);
             append_frame(&mut kept, &origin);
         }
         if kept.len() as u64 == log.length {

@@ -102,6 +102,10 @@ impl PathSets {
 pub(super) struct NeededSets(HashSet<SetId>);
 
 impl NeededSets {
+    pub fn add_environment(&mut self, environment: Option<SetId>) {
+        self.0.extend(environment);
+    }
+
     pub fn add(&mut self, observation: &Observation) {
         self.0.extend(&observation.sets);
         self.0.extend(

@@ -58,11 +58,14 @@ impl RunFolder {
         let mut needed = HashSet::new();
         let mut sets = NeededSets::default();
         let records = records.inspect(|record| {
-            needed.extend(record.iter().map(|record: &Record| record.stdout.bundle));
-            record
-                .iter()
-                .flat_map(|record| &record.observed)
-                .for_each(|observed| sets.add(observed));
+            if let Ok(record) = record {
+                needed.insert(record.stdout.bundle);
+                sets.add_environment(record.environment);
+                record
+                    .observed
+                    .iter()
+                    .for_each(|observed| sets.add(observed));
+            }
         });
         journal.append_all(records).on_path("write", &new)?;
         journal

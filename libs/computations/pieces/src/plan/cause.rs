@@ -27,12 +27,18 @@ pub enum CauseKind {
     Settings,
     /// `LD_LIBRARY_PATH` leads to another library of this name, or to none.
     OtherLibrary,
-    /// An exported function of bash is new, gone or different.
-    Function,
     /// `PATH` leads to another program of this name, or to none.
     OtherProgram,
-    /// A variable that says where modules are has another value.
+    /// A variable is new, gone or different.
     Variable,
+    /// The same for several, whose names are listed in place of a path.
+    Variables,
+    /// An earlier version of Marea has not recorded the variables.
+    UnknownVariables,
+    /// A file of the working folder was edited, which an unobserved piece may have read.
+    Edited,
+    /// The working folder of an unobserved piece has too many files to compare.
+    LargeFolder,
     /// The list of the paths that the piece has used is lost.
     Unrecorded,
     /// This Marea is observed by another, which must see what the piece uses.
@@ -78,6 +84,11 @@ impl Cause {
         matches!(self.kind, CauseKind::OutputGone | CauseKind::OutputChanged)
     }
 
+    /// Returns true if it concerns the values of variables.
+    pub fn is_about_variables(&self) -> bool {
+        matches!(self.kind, CauseKind::Variable | CauseKind::Variables)
+    }
+
     /// Returns the reason as a clause. With `is_example`, the same has happened to further paths.
     pub fn describe(&self, is_example: bool) -> String {
         let noun = if self.is_about_output() {
@@ -115,11 +126,18 @@ impl Cause {
                 "LD_LIBRARY_PATH now leads to another {}, or to none",
                 self.path
             ),
-            CauseKind::Function if self.path.0.is_empty() => {
-                "other shell functions are exported".to_owned()
-            }
-            CauseKind::Function => format!("the shell function `{}` has changed", self.path),
             CauseKind::Variable => format!("the variable {} has changed", self.path),
+            CauseKind::Variables => format!("the variables {} have changed", self.path),
+            CauseKind::UnknownVariables => {
+                "an earlier version of Marea has not recorded the variables".to_owned()
+            }
+            CauseKind::Edited => {
+                format!("{subject} {has} changed, and Marea has not seen which files were read")
+            }
+            CauseKind::LargeFolder => format!(
+                "Marea has not seen which files were read, and the working folder has more than {}",
+                self.path
+            ),
             CauseKind::Unrecorded => "the list of the files that were used is lost".to_owned(),
             CauseKind::PipeError => {
                 "a program in a pipe has failed, and --pipefail is given".to_owned()

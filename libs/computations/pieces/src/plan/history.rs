@@ -10,10 +10,10 @@ use crate::{RawText, Record, Signature, Start, stored::is_default};
 /// Number of an edition. The results of format 1 have 0.
 pub type EditionId = u32;
 
-/// Maximum number of editions while none of them is completed. The oldest incomplete one is dropped then.
+/// Maximum number of editions. The oldest incomplete one is dropped then, or else the oldest.
 const MAX_EDITIONS: usize = 10;
 
-/// The results of one command with one state of its scripts.
+/// The results of one command with one state of its scripts and variables.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Edition {
@@ -31,6 +31,9 @@ pub struct Edition {
     /// [Hash](Basis::settings) of the signature without programs and scripts.
     #[serde(skip_serializing_if = "Option::is_none")]
     settings: Option<u64>,
+    /// [Hash](Basis::variables) of the variables.
+    #[serde(skip_serializing_if = "is_default")]
+    variables: u64,
 }
 
 impl Edition {
@@ -87,7 +90,7 @@ impl History {
 
     /// Returns true if the records of an edition are still needed.
     pub fn keeps(&self, id: EditionId) -> bool {
-        self.editions.iter().any(|edition| edition.id == id)
+        self.find(id).is_some()
     }
 
     /// Lets no later start reuse a result of this one.
@@ -122,6 +125,35 @@ impl History {
         wanted.max_by_key(|edition| (with_results.contains(&edition.id), edition.used))
     }
 
+    /// Returns the edition with the signature of a basis. One that also has its variables comes first.
+    pub fn find_matching(
+        &self,
+        with_results: &HashSet<EditionId>,
+        basis: &Basis,
+    ) -> Option<&Edition> {
+        let matching = self
+            .editions
+            .iter()
+            .filter(|edition| edition.explain_change(basis).is_none());
+        matching.max_by_key(|edition| {
+            (
+                with_results.contains(&edition.id),
+                edition.variables == basis.variables,
+                edition.used,
+            )
+        })
+    }
+
+    /// Returns true if the latest start of an edition had other variables.
+    pub fn has_other_variables(&self, id: EditionId, basis: &Basis) -> bool {
+        self.find(id)
+            .is_some_and(|edition| edition.variables != basis.variables)
+    }
+
+    fn find(&self, id: EditionId) -> Option<&Edition> {
+        self.editions.iter().find(|edition| edition.id == id)
+    }
+
     /// Returns the latest edition with results that differs from the basis. Those with its command come first.
     pub fn find_nearest(
         &self,
@@ -143,15 +175,20 @@ impl History {
         })
     }
 
-    /// Returns true if an observed result may count although it belongs to another edition than this start.
-    pub fn may_adopt(&self, record: &Record, settings: Option<u64>) -> bool {
-        let has_settings =
-            |edition: &Edition| edition.id == record.edition && edition.settings == settings;
+    /// Returns true if a result may count although it belongs to another edition than this start: one with the same
+    /// signature, or with the same settings if the result lists the scripts that it has used.
+    pub fn may_adopt(&self, record: &Record, id: EditionId) -> bool {
+        let (Some(other), Some(own)) = (self.find(record.edition), self.find(id)) else {
+            return false;
+        };
+
         let is_current = record.start >= self.repeated && !self.is_discredited(record.start);
-        record.is_fully_observed()
-            && is_current
-            && settings.is_some()
-            && self.editions.iter().any(has_settings)
+        let has_basis = if record.is_fully_observed() {
+            other.settings == own.settings
+        } else {
+            other.signature == own.signature
+        };
+        is_current && has_basis && own.settings.is_some()
     }
 
     /// Notes a start with `--again`, and forgets the logs of its edition, which may have been wrong guesses.
@@ -200,12 +237,13 @@ impl History {
             completed,
             logs,
             settings: basis.settings,
+            variables: basis.variables,
         });
         id
     }
 
-    /// Notes that everything has succeeded in a start. Of the other editions, only two stay: the one that was completed
-    /// last, and the one that was used last.
+    /// Notes that everything has succeeded in a start. Of the other editions, those stay that differ only in their variables,
+    /// the one that was completed last, and the one that was used last.
     pub fn complete(&mut self, id: EditionId, start: Start) {
         let Some(at) = self.editions.iter().position(|edition| edition.id == id) else {
             return;
@@ -214,8 +252,9 @@ impl History {
             completed: Some(start),
             ..self.editions.remove(at)
         };
-        self.editions
-            .retain(|edition| edition.signature != own.signature);
+        self.editions.retain(|edition| {
+            edition.signature != own.signature || edition.variables != own.variables
+        });
         let completed = self
             .editions
             .iter()
@@ -223,18 +262,16 @@ impl History {
             .max();
         let used = self.editions.iter().map(|edition| edition.used).max();
         self.editions.retain(|other| {
-            Some(other.used) == used || (completed.is_some() && other.completed == completed)
+            (other.signature == own.signature && other.variables != 0)
+                || Some(other.used) == used
+                || (completed.is_some() && other.completed == completed)
         });
         self.editions.push(own);
     }
 
     /// Returns what an edition has learned about the files that pieces write.
     pub fn open_writers(&self, id: EditionId) -> Writers {
-        let logs = self
-            .editions
-            .iter()
-            .find(|edition| edition.id == id)
-            .map(|edition| edition.logs.clone());
+        let logs = self.find(id).map(|edition| edition.logs.clone());
         Writers::new(self.written_words.clone(), logs.unwrap_or_default())
     }
 

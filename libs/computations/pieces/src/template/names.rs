@@ -1,9 +1,9 @@
-//! Lists what a command names: paths, programs, code and variables. Does no I/O, so any word may be a path.
+//! Lists what a command names: paths, programs and code. Does no I/O, so any word may be a path.
 
 mod arguments;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::HashMap,
     path::{Component, Path, PathBuf},
 };
 
@@ -26,20 +26,6 @@ const MAX_NESTING: u32 = 4;
 pub const WORKER_VARIABLE: &str = "MAREA_WORKER";
 /// Variable with the GPUs that a process may use.
 pub const GPU_VARIABLE: &str = "CUDA_VISIBLE_DEVICES";
-/// Variables that say where and when a command runs, not what it computes.
-pub const INCIDENTAL_VARIABLES: [&str; 11] = [
-    "HOME",
-    "PWD",
-    "OLDPWD",
-    "PATH",
-    "TMPDIR",
-    "HOSTNAME",
-    "PPID",
-    "SHLVL",
-    "_",
-    WORKER_VARIABLE,
-    GPU_VARIABLE,
-];
 
 /// Stands for the working folder of the run at the beginning of a path. No path contains this byte.
 const RUN_FOLDER: u8 = 0;
@@ -158,8 +144,6 @@ pub struct Names {
     pub known: Vec<Name>,
     /// All other words.
     pub unknown: Vec<UnknownName>,
-    /// Environment variables that it reads, with their values.
-    pub variables: BTreeMap<String, Vec<u8>>,
 }
 
 impl Names {
@@ -232,15 +216,6 @@ struct Collector<'e> {
 
 impl Collector<'_> {
     fn add_text(&mut self, text: &ShellText) {
-        for name in text
-            .variables
-            .iter()
-            .filter(|name| !INCIDENTAL_VARIABLES.contains(&name.as_str()))
-        {
-            self.names
-                .variables
-                .extend((self.environment)(name).map(|value| (name.clone(), value)));
-        }
         let mut outer = vec![];
         for statement in &text.statements {
             match statement {

@@ -1,4 +1,4 @@
-//! Applies the origins of the files that a piece has read to its record, and warns about those that it should not trust.
+//! Applies the origins of the files that a piece has read to its record, and reports those that it should not trust.
 //!
 //! A record gets a copy of the origin of a file that may vanish, because deleting an up-to-date cache does not make its
 //! readers run again. For an output, a reference is enough: any change to it makes its readers run again anyway.
@@ -25,9 +25,7 @@ use super::{
     staleness::{Remedy, Staleness, describe_unknown_origin},
     verdicts::Verdict,
 };
-use crate::observe::{
-    ObservedFiles, examine::Viewer, hash_quickly, uses::ReadUses, variables::hide_name,
-};
+use crate::observe::{ObservedFiles, examine::Viewer, hash_quickly, uses::ReadUses};
 
 /// Inherited paths are stored as a set from this number on, so that no reader has to handle each of them.
 const MIN_INHERITED_SET: usize = 32;
@@ -43,6 +41,8 @@ pub(in crate::observe) struct Carrier {
     pub unchanged: Option<Fingerprint>,
     /// True if the piece has read its content.
     pub is_read: bool,
+    /// The process that has first read it, or else its attributes.
+    pub process: Option<i32>,
     pub is_cache: bool,
     /// True if it is in a tagged cache into which the piece has written.
     pub is_maintained: bool,
@@ -187,9 +187,9 @@ impl CarrierReader<'_> {
             return self.uses.wanted.push(path.clone());
         } else if is_foreign && carrier.unchanged.is_some() && self.was_read_unedited(version) {
             let run = &files.origins().run(version.run).name;
-            files.add_file_note("edited", path, || {
+            files.add_fault("edited", path, || {
                 format!(
-                    "warning: pieces have read {path} as the later run `{run}` has edited it; start all steps again"
+                    "pieces have read {path} as the later run `{run}` has edited it; start all steps again"
                 )
             });
             self.uses.wanted.push(path.clone());
@@ -292,7 +292,7 @@ impl CarrierReader<'_> {
         if is_repeated && carrier.unchanged.is_none() && !version.file().edited.is_empty() {
             self.uses.wanted.push(path.clone());
         }
-        if !self.handle_changes(carrier, &changes, is_scratch, is_repeated) && is_repeated {
+        if !self.handle_changes(carrier, version, &changes, is_repeated) && is_repeated {
             files.note_own_output(path);
         }
     }
@@ -331,29 +331,48 @@ impl CarrierReader<'_> {
             is_sought: false,
             replaced: Some(carrier.stamp),
             is_moved: false,
+            is_index: false,
         });
     }
 
-    /// Marks a file whose origin has changed. Returns true if it has got a warning.
+    /// Returns true if the piece has used a changed file as thoroughly as the origin had, so that its program could know.
+    fn has_noticed(&self, carrier: &Carrier, change: &Staleness) -> bool {
+        let hash = hash_quickly(&change.source);
+        match change.cause.kind {
+            CauseKind::Settings | CauseKind::Variable | CauseKind::Variables => true,
+            CauseKind::Tainted => false,
+            _ if change.was_read && !carrier.is_maintained && self.uses.glanced.contains(&hash) => {
+                false
+            }
+            _ => self.seen.contains(&hash) || self.execution.known.contains(&hash),
+        }
+    }
+
+    /// Returns true if a cache that was left as it is belongs to a program that keeps it current. An index does. Outside the
+    /// working folder, so does one whose reader writes caches or temporary folders, or may have asked a server about it.
+    fn is_kept_current(&self, carrier: &Carrier, version: &Version, changes: &[Staleness]) -> bool {
+        let is_keeper = carrier
+            .process
+            .is_some_and(|process| self.uses.cache_keepers.contains(&process));
+        let seems_checked =
+            is_keeper || self.uses.has_connected || self.is_checked(carrier, changes);
+        version.file().is_index
+            || (seems_checked && !self.files.places.is_in_working_folder(&carrier.path))
+    }
+
+    /// Marks a file whose origin has changed. Returns true if it makes the result stale.
     fn handle_changes(
         &mut self,
         carrier: &Carrier,
+        version: &Version,
         changes: &[Staleness],
-        is_scratch: bool,
         is_repeated: bool,
     ) -> bool {
         let Carrier { path, .. } = carrier;
-        // A program that has seen the change can check its cache.
-        let is_seen = |change: &&Staleness| {
-            let hash = hash_quickly(&change.source);
-            let is_used = |hash| self.seen.contains(&hash) || self.execution.known.contains(&hash);
-            let is_unset = || is_used(hash_quickly(&hide_name(&change.source.to_string())));
-            let has_looked =
-                is_used(hash) || (change.cause.kind == CauseKind::Variable && is_unset());
-            change.cause.kind == CauseKind::Settings
-                || (has_looked && change.cause.kind != CauseKind::Tainted)
-        };
-        let unseen = changes.iter().find(|change| !is_seen(change));
+        let is_scratch = matches!(version.file().kind, VersionKind::Scratch(_));
+        let unseen = changes
+            .iter()
+            .find(|change| !self.has_noticed(carrier, change));
         let Some(staleness) = unseen.or(changes.first()).cloned() else {
             return false;
         };
@@ -364,7 +383,7 @@ impl CarrierReader<'_> {
             Some(now)
                 if is_scratch
                     && may_be_checked
-                    && !self.files.places.is_in_working_folder(path) =>
+                    && self.is_kept_current(carrier, version, changes) =>
             {
                 self.uses.replace(carrier, PathState::Unconfirmed(now));
                 return false;
@@ -410,7 +429,11 @@ impl CarrierReader<'_> {
             .list_verdicts(version, Viewer::of_run(version.run))
         {
             let counts = |change: &&Staleness| {
+                let is_own_unread = self.is_own(version)
+                    && !self.has_noticed(carrier, change)
+                    && !self.is_left_out(&change.source, &[]);
                 change.cause.kind == CauseKind::Tainted
+                    || is_own_unread
                     || !self.is_left_out(&change.source, unrelated)
             };
             changes.extend(verdict.changes.iter().filter(counts).cloned());

@@ -1,4 +1,4 @@
-//! Warns if a piece runs again among files that differ from those of a fresh folder.
+//! Reports a piece that runs again among files that differ from those of a fresh folder.
 
 use std::collections::HashSet;
 
@@ -99,7 +99,7 @@ impl ObservedFiles {
         });
     }
 
-    /// Warns if one run has made a file and another has removed it, and returns true then.
+    /// Notes a fault if one run has made a file and another has removed it, and returns true then.
     fn note_missed(&self, path: &RawText) -> bool {
         let origins = self.origins();
         let maker = origins
@@ -112,8 +112,8 @@ impl ObservedFiles {
             return false;
         };
         let [maker, remover] = [maker.run, removal.run].map(|run| &origins.run(run).name);
-        self.add_file_note("missed", path, || {
-            format!("warning: pieces have missed {path}, which the run `{remover}` has removed; start `{maker}` again, which makes it, and then the later steps")
+        self.add_fault("missed", path, || {
+            format!("pieces have missed {path}, which the run `{remover}` has removed; start `{maker}` again, which makes it, and then the later steps")
         });
         true
     }

@@ -24,6 +24,8 @@ pub(in crate::observe) struct Staleness {
     pub cause: Cause,
     /// The file of its own origin that has changed or is outdated.
     pub source: RawText,
+    /// True if the origin has the content of that file, and not only its attributes.
+    pub was_read: bool,
     pub remedy: Remedy,
 }
 
@@ -107,18 +109,49 @@ impl ObservedFiles {
         version.run == OWN_RUN && version.origin.start == self.start.time
     }
 
-    /// Returns the change of the command since the own run has made a version.
+    /// Returns the change of the command or of the variables since the own run has made a version.
     pub(in crate::observe) fn find_other_settings(&self, version: &Version) -> Option<Staleness> {
-        let settings = version.origin.settings;
-        let differs = version.run == OWN_RUN
-            && settings != 0
-            && self.start.settings.is_some_and(|now| now != settings);
-        let cause = Cause::without_path(CauseKind::Settings);
-        differs.then_some(Staleness {
+        let settings = self.start.settings?;
+        if version.run != OWN_RUN || version.origin.settings == 0 {
+            return None;
+        }
+
+        let cause = if version.origin.settings == settings {
+            self.find_changed_variables(version.origin.environment, true)
+                .filter(Cause::is_about_variables)?
+        } else {
+            Cause::without_path(CauseKind::Settings)
+        };
+        Some(Staleness {
             cause,
             source: RawText::default(),
+            was_read: false,
             remedy: Remedy::Start(OWN_RUN),
         })
+    }
+
+    /// Returns true if a cache that is gone came from a file of its writer's own that has changed. Its readers have not
+    /// inherited that file.
+    pub(in crate::observe) fn was_outdated(
+        &self,
+        viewer: Viewer,
+        path: &RawText,
+        state: Fingerprint,
+    ) -> bool {
+        let Some(version) = self.origins().find_earlier(path, state.stamp) else {
+            return false;
+        };
+        let unrelated = self.list_unrelated(&version);
+        if version.run != viewer.run || unrelated.is_empty() {
+            return false;
+        }
+        let Some(viewer) = viewer.enter(version.run) else {
+            return false;
+        };
+
+        let verdicts = viewer.call(|| self.list_verdicts(&version, viewer));
+        let mut changes = verdicts.iter().flat_map(|(verdict, _)| &verdict.changes);
+        changes.any(|change| unrelated.contains(&change.source))
     }
 
     /// Examines the origin of a file that a piece has read. Returns true if that file is outdated.
@@ -224,8 +257,10 @@ impl ObservedFiles {
         let verdicts = viewer.call(|| self.list_verdicts(&version, viewer));
         let unrelated = self.list_unrelated(&version);
         let mut changes = verdicts.iter().flat_map(|(verdict, _)| &verdict.changes);
-        let change =
-            changes.find(|change| !change.needs_deletion() && !unrelated.contains(&change.source));
+        let is_gone = !path.as_path().exists();
+        let change = changes.find(|change| {
+            !change.needs_deletion() && (is_gone || !unrelated.contains(&change.source))
+        });
         findings.extend(change.map(|change| Finding::Change(change.cause.clone())));
     }
 
@@ -238,7 +273,7 @@ impl ObservedFiles {
         }
     }
 
-    /// Warns about an outdated file.
+    /// Notes that the result is stale, because a piece has read an outdated file.
     pub(in crate::observe) fn note_outdated(
         &self,
         OutdatedFile { path, staleness }: &OutdatedFile,
@@ -250,7 +285,7 @@ impl ObservedFiles {
             let has_room = files.len() < MAX_OUTDATED_FILES;
             files.extend(has_room.then(|| file.clone()));
         }
-        self.add_note("outdated", || {
+        self.add_fault("outdated", path, || {
             let reason = staleness.cause.describe(false);
             let advice = match &staleness.remedy {
                 Remedy::Start(run) => {
@@ -265,7 +300,7 @@ impl ObservedFiles {
                     } else {
                         "update"
                     };
-                    format!("{verb} it, and start again, or use --ignore if its program checks it")
+                    format!("{verb} it, and start again, or use --ignore {path} if it is in order")
                 }
                 Remedy::Delete(file) => {
                     format!(
@@ -274,13 +309,11 @@ impl ObservedFiles {
                     )
                 }
             };
-            format!(
-                "warning: pieces have read {path}, which is outdated, because {reason}; {advice}"
-            )
+            format!("pieces have read {path}, which is outdated, because {reason}; {advice}")
         });
     }
 
-    /// Returns a remark with all files that should be deleted, if the warning names only one of them.
+    /// Returns a remark with all files that should be deleted, if the fault names only one of them.
     pub(in crate::observe) fn list_outdated(&self) -> Option<String> {
         let files = self.outdated.lock();
         let first = files.first().filter(|_| files.len() > 1)?;

@@ -62,6 +62,7 @@ fn describe_change(run: usize, cause: Cause) -> Staleness {
     };
     Staleness {
         source: cause.path.clone(),
+        was_read: true,
         cause,
         remedy,
     }
@@ -192,9 +193,13 @@ impl ObservedFiles {
             self.examine_as(viewer, &path, &mut findings);
             let is_changed = findings.iter().any(Finding::is_change);
             let describe = |finding| match finding {
-                Finding::Change(cause) => Some(describe_change(version.run, cause)),
+                Finding::Change(cause) => Some(Staleness {
+                    was_read: matches!(path.1, PathState::Read(_)),
+                    ..describe_change(version.run, cause)
+                }),
                 Finding::Outdated(OutdatedFile { path, staleness }) => Some(Staleness {
                     source: path,
+                    was_read: true,
                     ..staleness
                 }),
                 _ => None,

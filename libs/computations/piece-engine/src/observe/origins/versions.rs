@@ -40,6 +40,8 @@ pub(in crate::observe) struct WrittenFile {
     pub replaced: Option<u64>,
     /// True if the piece has only renamed a file that existed.
     pub is_moved: bool,
+    /// See [`FileVersion::is_index`].
+    pub is_index: bool,
 }
 
 impl ObservedFiles {
@@ -165,6 +167,7 @@ impl ObservedFiles {
         self.store_origin(Origin {
             reads,
             settings: 0,
+            environment: None,
             ..self.begin_origin(execution, files)
         });
     }
@@ -265,6 +268,7 @@ impl ObservedFiles {
             piece: record.id.to_number(),
             ended: record.ended,
             has_failed: false,
+            environment: record.environment,
             settings: self.start.settings.unwrap_or_default(),
             ignored: self.start.ignored.clone(),
             own_files: vec![],
@@ -278,6 +282,7 @@ impl ObservedFiles {
             files,
             piece: execution.piece.to_number(),
             ended: crate::clock::read_clock(),
+            environment: Some(self.environment()),
             settings: self.start.settings.unwrap_or_default(),
             ignored: self.start.ignored.clone(),
             ..Origin::default()
@@ -300,6 +305,7 @@ impl ObservedFiles {
         };
         let own_log = versions.first().filter(is_own_log);
         let mut version = describe_file(&file.path, file.kind);
+        version.is_index = file.is_index;
         // A log has no version for most of its stamps.
         let is_created = |stamp| {
             let known = versions
@@ -354,5 +360,6 @@ fn describe_file(path: &RawText, kind: VersionKind) -> FileVersion {
         edited: vec![],
         editors: vec![],
         is_created: None,
+        is_index: false,
     }
 }

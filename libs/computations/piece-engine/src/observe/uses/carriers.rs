@@ -42,6 +42,7 @@ impl UseReader<'_, '_> {
                 stamp,
                 unchanged,
                 is_read: used.has_any(&[Access::Read, Access::Run]),
+                process: used.reader.or(used.inspector),
                 is_cache: class == PathClass::Cache,
                 is_maintained: self.cache_use == Some(CacheUse::Maintained),
                 is_writable: used.writer.is_some(),

@@ -39,6 +39,11 @@ pub(in crate::observe) struct ReadUses {
     /// Inputs that were opened for writing, too, with their states.
     pub writable: Vec<(RawText, FileStat)>,
     pub time_checks: TimeChecks,
+    /// Hashes of the files that it has found, but not opened.
+    pub glanced: HashSet<u64>,
+    /// The processes that have written into a cache, or have worked in a temporary folder of their own.
+    pub cache_keepers: HashSet<i32>,
+    pub has_connected: bool,
     pub blind_spot: Option<String>,
 }
 

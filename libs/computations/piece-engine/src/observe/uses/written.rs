@@ -1,6 +1,6 @@
 //! Classifies the paths that a piece has written as outputs, logs, or temporary files and caches of its programs.
 
-use std::fs;
+use std::{fs, path::Path};
 
 use observer::{Access, FileKind, FileStat, FileUse};
 use pieces::{RawText, local::VersionKind, observed::PathState};
@@ -17,7 +17,11 @@ use crate::{
 };
 
 /// Ends of the names of locks, and of the files that SQLite keeps next to a database.
-const LOCK_ENDINGS: [&str; 7] = [".lock", ".lck", ".pid", "LOCK", "-lock", "-shm", "-journal"];
+const LOCK_ENDINGS: [&str; 8] = [
+    ".lock", ".lck", ".LCK", ".pid", "LOCK", "-lock", "-shm", "-journal",
+];
+/// A cache is an index if its program has used more new paths than this between missing it and locking it.
+const MIN_INDEXED_PATHS: u32 = 10;
 
 impl UseReader<'_, '_> {
     pub(super) fn read_write(
@@ -66,6 +70,18 @@ impl UseReader<'_, '_> {
         let is_lock = after.or(used.found).is_some_and(|stat| is_lock(used, stat))
             || ((scratch.is_some() || (after.is_none() && !used.reads_earlier))
                 && (self.has_secret)(&name));
+        let is_loose_file = used.writer.is_some()
+            && used
+                .path
+                .parent()
+                .is_some_and(|folder| places.is_temporary_folder(folder));
+        if !is_lock
+            && (scratch == Some(Scratch::Setting)
+                || (scratch == Some(Scratch::Temporary) && !is_loose_file))
+        {
+            self.found.cache_keepers.extend(used.writer.or(used.maker));
+        }
+
         let is_file = after
             .or(used.found)
             .is_none_or(|stat| stat.kind == FileKind::File);
@@ -81,7 +97,15 @@ impl UseReader<'_, '_> {
         match (after, scratch) {
             (Some(stat), None) if !is_lock => return self.read_output(used, name, stat, neighbors),
             (Some(stat), Some(scratch)) if !is_lock => {
-                self.read_scratch(used, &name, stat, scratch)
+                self.read_scratch(used, &name, stat, scratch);
+                if let Some(file) = self
+                    .found
+                    .written
+                    .last_mut()
+                    .filter(|file| file.path == name)
+                {
+                    file.is_index = is_index(used, neighbors);
+                }
             }
             (None, Some(Scratch::Temporary | Scratch::Stored))
                 if used.before.is_some() && !is_lock =>
@@ -160,6 +184,7 @@ impl UseReader<'_, '_> {
                 is_sought: used.is_sought,
                 replaced: used.before.map(stamp_file),
                 is_moved: false,
+                is_index: false,
             });
         }
     }
@@ -346,13 +371,29 @@ pub(super) fn has_written(used: &FileUse, after: Option<FileStat>) -> bool {
     }
 }
 
+/// Recognizes a cache that a program has missed, has collected from many files, and has then written under a lock next to
+/// it, as those of fonts are. A script that builds a table takes its lock first, if it has one.
+fn is_index(used: &FileUse, neighbors: &Neighbors<'_>) -> bool {
+    let path = used.path.as_os_str().as_encoded_bytes();
+    used.is_sought
+        && neighbors.locks.iter().any(|lock| {
+            lock.order > used.order + MIN_INDEXED_PATHS
+                && lock.path.as_os_str().as_encoded_bytes().starts_with(path)
+        })
+}
+
+fn has_ending(path: &Path, ending: &str) -> bool {
+    path.as_os_str()
+        .as_encoded_bytes()
+        .ends_with(ending.as_bytes())
+}
+
+pub(super) fn has_lock_name(path: &Path) -> bool {
+    LOCK_ENDINGS.iter().any(|ending| has_ending(path, ending))
+}
+
 pub(super) fn is_lock(used: &FileUse, stat: FileStat) -> bool {
-    let has_ending = |ending: &str| {
-        used.path
-            .as_os_str()
-            .as_encoded_bytes()
-            .ends_with(ending.as_bytes())
-    };
-    let is_empty_lock = stat.bytes == 0 && (used.has_any(&[Access::Lock]) || has_ending("-wal"));
-    is_empty_lock || LOCK_ENDINGS.into_iter().any(has_ending)
+    let is_empty_lock =
+        stat.bytes == 0 && (used.has_any(&[Access::Lock]) || has_ending(&used.path, "-wal"));
+    is_empty_lock || has_lock_name(&used.path)
 }

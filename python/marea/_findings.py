@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from ._environment import list_arguments
 from ._run import Run
 from ._worker.marea_pool_watch import (
@@ -46,12 +44,3 @@ def describe_findings(findings: set[tuple[str, str]], run: Run) -> list[str]:
                 "in the script, and pass their values"
             )
     return messages
-
-
-def describe_unused_variables(names: Sequence[str]) -> list[str]:
-    """Takes the variables that have changed since the reused results were computed."""
-    message = (
-        f"the script has changed {', '.join(names)} in os.environ since the reused results were computed; if the "
-        "results depend on that, use `again=True` or `set=`, and otherwise `secret=`"
-    )
-    return [message] if names else []

@@ -23,7 +23,6 @@ from ._staging import Calling, StagedJob, find_state_folder
 MAX_PART_BYTES = 16 << 20
 LARGE_PART = "large"
 MAX_NAMED_PARTS = 3
-MAX_KEPT_ENVIRONMENTS = 100
 # `marea delete` does not remove a record.
 KEPT_SECONDS = 90 * 24 * 3600
 
@@ -34,7 +33,7 @@ class History:
     def __init__(self, run: Run, job: StagedJob, calling: Calling) -> None:
         self.job = job
         self.path = find_state_folder() / "pool-functions" / hash_text(repr((os.getcwd(), run.name, run.location)))
-        self.earlier: dict[str, Any] = {"identity": None, "parts": {}, "environments": {}}
+        self.earlier: dict[str, Any] = {"identity": None, "parts": {}}
         with contextlib.suppress(OSError, ValueError):
             self.earlier.update(json.loads(self.path.read_bytes()))
         self.is_same = self.earlier["identity"] == job.identity
@@ -52,22 +51,11 @@ class History:
         rest = f" and {len(names) - MAX_NAMED_PARTS} more" if len(names) > MAX_NAMED_PARTS else ""
         return "the function has changed" + (f": {', '.join(names[:MAX_NAMED_PARTS])}{rest}" if names else "")
 
-    def save(self, reused: int | None) -> list[str]:
-        """Takes the number of reused results, if known. Returns the unused variables that have changed since."""
-        current = self.job.script.unused
-        environments = dict(self.earlier["environments"])
-        first = environments.pop(self.job.identity, current)
-        first = environments[self.job.identity] = current if reused == 0 else first
-        kept = dict(list(environments.items())[-MAX_KEPT_ENVIRONMENTS:])
-        with contextlib.suppress(OSError):
-            self.write({"identity": self.job.identity, "parts": self.parts, "environments": kept})
-        return sorted({name for name, _ in first.items() ^ current.items()}) if reused else []
-
-    def write(self, record: dict[str, Any]) -> None:
+    def save(self) -> None:
         folder = self.path.parent
         folder.mkdir(mode=0o700, exist_ok=True)
         with tempfile.NamedTemporaryFile("w", dir=folder, delete=False) as file:
-            json.dump(record, file)
+            json.dump({"identity": self.job.identity, "parts": self.parts}, file)
         os.replace(file.name, self.path)
         if self.earlier["identity"] is None:
             for other in [other for other in folder.iterdir() if time.time() - other.stat().st_mtime > KEPT_SECONDS]:

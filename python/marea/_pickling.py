@@ -170,10 +170,6 @@ class References:
             self.modules.add(getattr(definition, "__module__", None) or "")
         return self.verdicts[id(definition)][1]
 
-    def is_known_as_sent(self, value: object) -> bool:
-        """Like `is_sent`, but takes any value, and does not add it."""
-        return id(value) in self.verdicts and self.verdicts[id(value)][1]
-
     def list_sent(self) -> list[Any]:
         return [definition for definition, is_sent in self.verdicts.values() if is_sent]
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, BinaryIO
 
 from ._errors import Error
-from ._findings import describe_findings, describe_unused_variables
+from ._findings import describe_findings
 from ._history import History
 from ._items import ResultUnpickler
 from ._logging import SourceFinder, receive_records
@@ -21,7 +21,7 @@ from ._map import derive_name
 from ._options import format_option, format_value, list_values
 from ._program import StreamReader
 from ._progress import ExplainedProgress, choose_progress
-from ._run import NAMES_VARIABLE, Run
+from ._run import Run
 from ._staging import CLUSTER_FOLDER, WORKER_FILE, Calling, create_folder, stage_job
 from ._warnings import warn
 from ._worker.marea_pool_worker import FOLDER_VARIABLE, mark_result
@@ -42,7 +42,16 @@ def prepare_start(
     name = format_value(options.pop("name", None)) or derive_name(f"pool-{name_function(function)}")
     image = format_value(options.get("image"))
     check_image(image)
-    passed = [text for option in ("set", "secret") for text in format_option(option, options.get(option) or [])]
+
+    assignments = format_option("set", options.get("set") or [])
+    secrets = format_option("secret", options.get("secret") or [])
+    passed = {text.partition("=")[0] for text in assignments + secrets}
+    # Any function may depend on the time zone. Local workers inherit it.
+    time_zone = os.environ.get("TZ") if image and "TZ" not in passed else None
+    if time_zone is not None:
+        options["set"] = [*assignments, f"TZ={time_zone}"]
+        passed.add("TZ")
+
     calling = Calling(
         function=function,
         initializer=initializer,
@@ -52,7 +61,8 @@ def prepare_start(
         is_concurrent=options.get("concurrency") is not None,
         is_on_cluster=bool(image),
         has_requirements=bool(options.get("requirements")),
-        passed_variables={text.partition("=")[0] for text in passed},
+        passed_variables=passed,
+        time_zone=time_zone,
     )
     if calling.is_star and calling.is_batch and len(set(map(len, items))) > 1:
         raise ValueError("with `batch`, all items of starmap need the same number of arguments")
@@ -67,7 +77,7 @@ class PoolStart:
         with contextlib.ExitStack() as stack:
             self.folder = stack.enter_context(create_folder())
             self.job = stage_job(self.folder, items, calling)
-            variables = {FOLDER_VARIABLE: str(self.folder), NAMES_VARIABLE: " ".join(self.job.named_variables)}
+            variables = {FOLDER_VARIABLE: str(self.folder)}
             if calling.is_on_cluster:
                 options.update(call=f"{CLUSTER_FOLDER}/{WORKER_FILE.name}:call", attach=self.folder)
             else:
@@ -85,8 +95,6 @@ class PoolStart:
             reason = self.history.describe_change() if self.history else ""
             self.progress = ExplainedProgress(choose_progress(), reason) if reason else choose_progress()
             self.shown_warnings: set[str] = set()
-            # Variables of the environment that had other values when the reused results were computed.
-            self.outdated_variables: list[str] = []
             self.show_warnings()
             self.cleanup = stack.pop_all()
 
@@ -118,7 +126,8 @@ class PoolStart:
             raise
         finally:
             if self.history:
-                self.outdated_variables = self.history.save(self.run.status.get("reused"))
+                with contextlib.suppress(OSError):
+                    self.history.save()
 
     def stop_task(self) -> None:
         """A task would carry on after the program has ended."""
@@ -150,10 +159,9 @@ class PoolStart:
 
     def show_warnings(self) -> None:
         """Shows each warning once. Call it in the user's thread."""
-        if not (self.job.findings or self.outdated_variables):
+        if not self.job.findings:
             return
-        messages = describe_findings(self.job.findings, self.run)
-        for message in messages + describe_unused_variables(self.outdated_variables):
+        for message in describe_findings(self.job.findings, self.run):
             if message not in self.shown_warnings:
                 self.shown_warnings.add(message)
                 warn(message)

@@ -20,8 +20,6 @@ from ._tables import encode_json_lines, is_table, list_records
 EXIT_FAILED = 1
 # An error message lists only the first failures; `PiecesFailed.failures` has all.
 MAX_DESCRIBED_FAILURES = 3
-# Lists the variables that the function of a pool names. A run within a call must not inherit the list.
-NAMES_VARIABLE = "MAREA_NAMED_VARIABLES"
 
 
 class Run:
@@ -32,7 +30,7 @@ class Run:
             raise ValueError(f"the name of a run must start with a letter, but got {name!r}")
         self.name = name
         self.options = dict(options)
-        environment = {**os.environ, NAMES_VARIABLE: "", **(variables or {})}
+        environment = {**os.environ, **(variables or {})}
         # In the environment, because other users can read a command line.
         token = self.options.pop("token", None)
         if token is not None:

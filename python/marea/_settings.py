@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from ._environment import hash_text, read_earlier_environment
+from ._environment import hash_text, read_first_environment
 from ._modules import is_standard
 from ._worker.marea_pool_settings import DECIMAL_FIELDS
 
@@ -59,8 +59,8 @@ class Setting:
         return bool(self.value != self.default)
 
 
-def read_settings(sends_time_zone: bool) -> list[Setting]:
-    settings = [*read_number_settings(), *read_text_settings(), *read_time_settings(sends_time_zone)]
+def read_settings() -> list[Setting]:
+    settings = [*read_number_settings(), *read_text_settings(), *read_time_settings()]
 
     # These two only decide when a call gives up, and libraries such as Jedi set them.
     if sys.getrecursionlimit() != DEFAULT_RECURSION_LIMIT:
@@ -98,7 +98,7 @@ def read_number_settings() -> Iterator[Setting]:
         yield Setting("default_decimal_context", "decimal", template, DEFAULT_DECIMAL_CONTEXT, label)
 
     if hasattr(sys, "get_int_max_str_digits"):
-        inherited = read_earlier_environment().get("PYTHONINTMAXSTRDIGITS", "")
+        inherited = read_first_environment().get("PYTHONINTMAXSTRDIGITS", "")
         default = int(inherited) if inherited.isdecimal() else sys.int_info.default_max_str_digits
         yield Setting("digit_limit", "sys", sys.get_int_max_str_digits(), default, "`sys.set_int_max_str_digits`")
 
@@ -129,7 +129,7 @@ def list_changed_locales() -> dict[str, str]:
 
     # Python takes only this category from the environment. It falls back to a plain locale if that one is missing.
     name = locale.setlocale(locale.LC_CTYPE)
-    environment = read_earlier_environment()
+    environment = read_first_environment()
     inherited = environment.get("LC_ALL") or environment.get("LC_CTYPE") or environment.get("LANG")
     if name.lower() not in PLAIN_LOCALES and name not in (inherited, "UTF-8"):
         changed["LC_CTYPE"] = name
@@ -151,12 +151,7 @@ def describe_dialect(dialect: Any) -> dict[str, Any]:
     return {name: getattr(dialect, name, False) for name in DIALECT_FIELDS}
 
 
-def read_time_settings(sends_time_zone: bool) -> Iterator[Setting]:
-    if sends_time_zone and "TZ" in os.environ:
-        zone = Setting("time_zone", "time", os.environ["TZ"], read_earlier_environment().get("TZ"), "the time zone")
-        if zone.is_changed:
-            yield zone
-
+def read_time_settings() -> Iterator[Setting]:
     if calendar := find_loaded("calendar"):
         yield Setting("first_weekday", "calendar", int(calendar.firstweekday()), 0, "`calendar.setfirstweekday`")
 
@@ -172,5 +167,5 @@ def list_zone_folders() -> list[str]:
     # `zoneinfo` has loaded it, and other scripts need not wait for it.
     import sysconfig
 
-    text = read_earlier_environment().get("PYTHONTZPATH", sysconfig.get_config_var("TZPATH") or "")
+    text = read_first_environment().get("PYTHONTZPATH", sysconfig.get_config_var("TZPATH") or "")
     return [folder for folder in text.split(os.pathsep) if os.path.isabs(folder)]

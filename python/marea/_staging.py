@@ -20,13 +20,12 @@ from typing import Any
 
 import cloudpickle
 
-from ._environment import ScriptState, read_script_state
+from ._environment import ARGUMENT_READERS, hash_text, list_arguments, list_unloaded_names, warn_about_unsent_variables
 from ._errors import Error
 from ._items import ItemWriter
 from ._logging import describe_logging
 from ._module_values import ValueCollector
 from ._modules import list_import_folders
-from ._named_variables import list_named_variables
 from ._pickling import FunctionPickler, References, TooLarge
 from ._settings import Setting, describe_settings, hash_settings, read_settings
 from ._shared_state import hash_mapped_file
@@ -63,6 +62,8 @@ class Calling:
     has_requirements: bool
     # The variables of `set=` and `secret=`.
     passed_variables: Collection[str]
+    # The script's TZ, if the pool passes it to a cluster.
+    time_zone: str | None = None
 
 
 @dataclass(frozen=True)
@@ -77,10 +78,7 @@ class StagedJob:
     references: References
     # Hashes of the inputs that the function's pickle lacks, by their names for people.
     inputs: dict[str, str]
-    script: ScriptState
     findings: set[tuple[str, str]]
-    # The variables of the environment that the program must compare, because `identity` lacks them.
-    named_variables: list[str]
 
 
 def find_state_folder() -> Path:
@@ -129,13 +127,18 @@ def stage_job(folder: Path, items: Sequence[Any], calling: Calling) -> StagedJob
     references.register_classes()
     sources = {name: path.read_bytes() for name, path in sorted(collector.files.items())}
 
-    script = read_script_state(references, sources, calling.passed_variables)
-    # Local workers inherit TZ.
-    settings = read_settings(sends_time_zone=calling.is_on_cluster and "TZ" not in calling.passed_variables)
-    state = {**script.used, **describe_maps(references), **hash_settings(settings)}
+    names = references.names | list_unloaded_names(sources)
+    if calling.is_on_cluster:
+        warn_about_unsent_variables(names, calling.passed_variables)
+
+    settings = read_settings()
+    state = {**describe_maps(references), **hash_settings(settings)}
+    reads_arguments = not names.isdisjoint(ARGUMENT_READERS)
+    if reads_arguments:
+        state["`sys.argv`"] = hash_text(repr(list_arguments()))
 
     write_function(folder, calling, collector)
-    write_setup(folder, calling, collector, script, settings)
+    write_setup(folder, calling, collector, settings, reads_arguments)
 
     modules = [(name, hashlib.sha256(source).hexdigest()) for name, source in sources.items()]
     counted = [FORMAT, sys.version_info[:2], calling.is_star, digest.hex(), [collector.digests, *modules]]
@@ -147,16 +150,7 @@ def stage_job(folder: Path, items: Sequence[Any], calling: Calling) -> StagedJob
 
     state.update({f"the module `{name}`": source for name, source in modules})
     state.update({f"`{owner.replace(':', '.')}.{name}`": value for owner, name, value in collector.digests})
-    named = find_named_variables(calling, collector, script)
-    return StagedJob(table, values, identity, references, state, script, find_generators(references), named)
-
-
-def find_named_variables(calling: Calling, collector: ValueCollector, script: ScriptState) -> list[str]:
-    if calling.is_on_cluster:
-        return []
-
-    roots = [calling.function, calling.initializer, *calling.initargs, *[value for _, _, value in collector.values]]
-    return list_named_variables(collector.references, roots, script.used_variables)
+    return StagedJob(table, values, identity, references, state, find_generators(references))
 
 
 def write_items(folder: Path, items: Sequence[Any], references: References) -> list[tuple[bytes, list[str]]]:
@@ -235,7 +229,7 @@ def write_function(folder: Path, calling: Calling, collector: ValueCollector) ->
 
 
 def write_setup(
-    folder: Path, calling: Calling, collector: ValueCollector, script: ScriptState, settings: list[Setting]
+    folder: Path, calling: Calling, collector: ValueCollector, settings: list[Setting], reads_arguments: bool
 ) -> None:
     """Writes the code and the settings with which workers load the function."""
     # The workers need the version that has written the pickle.
@@ -250,16 +244,19 @@ def write_setup(
             copy = folder.joinpath("modules", *name.split(".")[: None if path.name == "__init__.py" else -1], path.name)
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(path, copy)
+
+    sends_arguments = reads_arguments or not calling.is_on_cluster
     setup = {
         "python": "{}.{}".format(*sys.version_info),
         "path": [] if calling.is_on_cluster else list_import_folders(with_packages=not calling.has_requirements),
         "modules": sorted(collector.files),
-        "arguments": script.arguments,
-        "reads_arguments": script.reads_arguments,
+        "arguments": list_arguments() if sends_arguments else sys.argv[:1],
+        "reads_arguments": reads_arguments,
         "is_star": calling.is_star,
         "is_batch": calling.is_batch,
         "is_concurrent": calling.is_concurrent,
         "is_observed": not calling.is_on_cluster,
+        "time_zone": calling.time_zone,
         "is_numpy_seeded": is_numpy_seeded(),
         "settings": describe_settings(settings),
         "logging": describe_logging(),

@@ -18,13 +18,13 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING or __package__:
     from .marea_pool_caches import FileTracker
     from .marea_pool_logging import configure_logging
-    from .marea_pool_settings import EARLY_SETTERS, LATE_SETTERS, apply_settings
+    from .marea_pool_settings import EARLY_SETTERS, LATE_SETTERS, apply_settings, check_time_zone
     from .marea_pool_watch import StateWatcher, WatchedArguments
     from .marea_pool_worker import FOLDER_VARIABLE, Job, has_same_pickle
 else:
     from marea_pool_caches import FileTracker
     from marea_pool_logging import configure_logging
-    from marea_pool_settings import EARLY_SETTERS, LATE_SETTERS, apply_settings
+    from marea_pool_settings import EARLY_SETTERS, LATE_SETTERS, apply_settings, check_time_zone
     from marea_pool_watch import StateWatcher, WatchedArguments
     from marea_pool_worker import FOLDER_VARIABLE, Job, has_same_pickle
 
@@ -58,6 +58,8 @@ def load_job() -> tuple[Any, dict[bytes, Any], list[Any]]:
     if setup["is_observed"]:
         tracker.enable()
 
+    if setup["time_zone"]:
+        check_time_zone(setup["time_zone"])
     apply_settings(setup["settings"], EARLY_SETTERS)
     with open(os.path.join(folder, "parts.pickle"), "rb") as file:
         parts = pickle.load(file)

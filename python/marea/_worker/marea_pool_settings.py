@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 import sys
-import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -56,17 +55,14 @@ def set_locale(categories: dict[str, str]) -> None:
             ) from None
 
 
-def set_time_zone(zone: str) -> None:
+def check_time_zone(zone: str) -> None:
     # The C library would silently use UTC. A rule such as `CET-1CEST,M3.5.0,M10.5.0/3` needs no file.
     path = os.path.join(os.environ.get("TZDIR", ZONE_FOLDER), zone.lstrip(":"))
     if "/" in zone and "," not in zone and not os.path.exists(path):
         raise SetupError(
-            f"the script has set the time zone {zone}, but the workers do not have that zone",
-            "use an image with the system package tzdata",
+            f"the script has the time zone {zone}, but the workers do not have that zone",
+            'use an image with the system package tzdata, or pass `set={"TZ": "UTC"}`',
         )
-
-    os.environ["TZ"] = zone
-    time.tzset()
 
 
 def set_zone_folders(folders: list[str]) -> None:
@@ -122,7 +118,6 @@ def set_recursion_limit(limit: int) -> None:
 # The pickle of the function may need these.
 EARLY_SETTERS: dict[str, Callable[[Any], None]] = {
     "recursion_limit": set_recursion_limit,
-    "time_zone": set_time_zone,
     "zone_folders": set_zone_folders,
 }
 # These replace what modules set when they load, as in the script.

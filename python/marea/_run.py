@@ -35,6 +35,9 @@ class Run:
         token = self.options.pop("token", None)
         if token is not None:
             environment["MAREA_TOKEN"] = format_value(token)
+        # The program must know the calling notebook, whose edits repeat nothing. Jupyter sets this variable itself.
+        if notebook := getattr(sys.modules.get("__main__"), "__vsc_ipynb_file__", None):
+            environment.setdefault("JPY_SESSION_NAME", notebook)
         if options.get("call"):
             refuse_recursion()
             prefer_own_python(environment)

@@ -1,4 +1,4 @@
-"""Reads the script's global settings of the standard library, which a forked worker would inherit."""
+"""Reads the script's global settings of the standard library and numpy, which a forked worker would inherit."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import contextvars
 import locale
 import os
 import sys
+import warnings
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,7 +14,7 @@ from typing import Any
 
 from ._environment import hash_text, read_first_environment
 from ._modules import is_standard
-from ._worker.marea_pool_settings import DECIMAL_FIELDS
+from ._worker.marea_pool_settings import DECIMAL_FIELDS, describe_filter
 
 DEFAULT_DECIMAL_CONTEXT = {
     "prec": 28,
@@ -25,6 +26,7 @@ DEFAULT_DECIMAL_CONTEXT = {
     "traps": ["DivisionByZero", "InvalidOperation", "Overflow"],
 }
 DEFAULT_FIELD_SIZE_LIMIT = 131072
+DEFAULT_NUMPY_ERRORS = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
 DEFAULT_RECURSION_LIMIT = 1000
 DEFAULT_TEXT_DOMAIN = {"domain": "messages", "folder": ""}
 DIALECT_FIELDS = (
@@ -40,11 +42,13 @@ DIALECT_FIELDS = (
 LOCALE_CATEGORIES = ("LC_COLLATE", "LC_MESSAGES", "LC_MONETARY", "LC_NUMERIC", "LC_TIME")
 # These differ only in their encoding.
 PLAIN_LOCALES = ("c", "posix", "c.utf8", "c.utf-8")
+# These turn some of their own warnings into errors when they start.
+TOOL_PACKAGES = ("IPython", "pytest", "_pytest")
 
 
 @dataclass(frozen=True)
 class Setting:
-    """A setting with its value as JSON. `name` selects its setter in `marea_pool_settings.py`."""
+    """A setting with its value as JSON. `name` selects its setter in `marea_pool_settings.py`, if any."""
 
     name: str
     module: str
@@ -60,7 +64,7 @@ class Setting:
 
 
 def read_settings() -> list[Setting]:
-    settings = [*read_number_settings(), *read_text_settings(), *read_time_settings()]
+    settings = [*read_number_settings(), *read_text_settings(), *read_time_settings(), *read_error_settings()]
 
     # These two only decide when a call gives up, and libraries such as Jedi set them.
     if sys.getrecursionlimit() != DEFAULT_RECURSION_LIMIT:
@@ -85,6 +89,37 @@ def find_loaded(name: str) -> Any:
     module = sys.modules.get(name)
     file = getattr(module, "__file__", None)
     return module if file and is_standard(Path(file)) else None
+
+
+def read_error_settings() -> Iterator[Setting]:
+    """All filters and modes reach the workers. They count for reuse only if they decide whether a call raises."""
+    # Since Python 3.14, a context may have filters of its own.
+    filters = list(getattr(warnings, "_get_filters", lambda: warnings.filters)())
+    yield Setting("warning_filters", "warnings", list(map(describe_filter, filters)), None)
+
+    deciding = select_deciding_filters(filters)
+    yield Setting("", "warnings", list(map(describe_filter, deciding)), [], "the filters of `warnings`")
+
+    if read_modes := getattr(sys.modules.get("numpy"), "geterr", None):
+        modes = read_modes()
+        may_raise = bool(deciding) or not {"raise", "call", "log"}.isdisjoint(modes.values())
+        yield Setting("numpy_errors", "numpy", modes, DEFAULT_NUMPY_ERRORS, "`numpy.seterr`" if may_raise else "")
+
+
+def select_deciding_filters(filters: list[Any]) -> list[Any]:
+    """Returns the filters that raise an error, and those that come first and may exempt a warning from them."""
+    raising: list[type] = []
+    deciding: list[Any] = []
+    for entry in reversed(filters):
+        action, _, category, _, _ = entry
+        if category.__module__.partition(".")[0] in TOOL_PACKAGES:
+            continue
+
+        if action == "error":
+            raising.append(category)
+        if any(issubclass(category, other) or issubclass(other, category) for other in raising):
+            deciding.insert(0, entry)
+    return deciding
 
 
 def read_number_settings() -> Iterator[Setting]:

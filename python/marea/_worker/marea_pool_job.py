@@ -79,8 +79,8 @@ def load_job() -> tuple[Any, dict[bytes, Any], list[Any]]:
         watcher = StateWatcher(parts, setup["modules"], tracker)
         watcher.start(parts["initializer"] and functools.partial(parts["initializer"], *parts["initargs"]))
         watch_calls(tracker, watcher, os.path.join(folder, EARLY_FOLDER))
-        if setup["is_concurrent"] and hasattr(sys.modules.get("decimal"), "setcontext"):
-            separate_decimal_contexts(sys.modules["decimal"])
+        if setup["is_concurrent"]:
+            separate_contexts()
     return parts["function"], parts["definitions"], []
 
 
@@ -100,13 +100,19 @@ def prepare_generators(is_numpy_seeded: bool) -> None:
         __import__("numpy.random")
 
 
-def separate_decimal_contexts(decimal: Any) -> None:
-    """Gives each call a copy of the worker's context. Concurrent calls would otherwise change each other's precision."""
+def separate_contexts() -> None:
+    """Gives each concurrent call a copy of the worker's settings of `decimal` and numpy, which belong to a thread."""
     load_item = Job.load_item
-    context = decimal.getcontext()
+    decimal: Any = sys.modules.get("decimal")
+    numpy: Any = sys.modules.get("numpy")
+    context = decimal.getcontext() if hasattr(decimal, "setcontext") else None
+    modes = {**numpy.geterr(), "call": numpy.geterrcall()} if hasattr(numpy, "geterr") else None
 
     def copy_context_and_load(self: Job, value: str) -> Any:
-        decimal.setcontext(context.copy())
+        if context:
+            decimal.setcontext(context.copy())
+        if modes:
+            numpy.errstate(**modes).__enter__()
         return load_item(self, value)
 
     Job.load_item = copy_context_and_load  # type: ignore[method-assign]

@@ -1,4 +1,4 @@
-"""Gives a worker the script's settings of the standard library. `marea._settings` reads them.
+"""Gives a worker the script's settings of the standard library and numpy. `marea._settings` reads them.
 
 Each function imports its own module, because most workers need none of them.
 """
@@ -6,7 +6,9 @@ Each function imports its own module, because most workers need none of them.
 from __future__ import annotations
 
 import os
+import re
 import sys
+import warnings
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -115,6 +117,44 @@ def set_recursion_limit(limit: int) -> None:
     sys.setrecursionlimit(max(limit, MIN_RECURSION_LIMIT))
 
 
+class NamedCategory(type):
+    """Matches a category of warnings by its name, so that a worker need not import its package, or even have it."""
+
+    def __subclasscheck__(cls, other: type) -> bool:
+        return any((base.__module__, base.__name__) == (cls.__module__, cls.__name__) for base in other.__mro__)
+
+
+def describe_filter(entry: tuple[Any, ...]) -> list[Any]:
+    """Returns a filter of `warnings` as JSON. Its message and its module are each a pattern, an exact text or None."""
+    action, message, category, module, line = entry
+    texts = [[text.pattern, text.flags] if isinstance(text, re.Pattern) else text for text in (message, module)]
+    return [action, category.__module__, category.__name__, texts, line]
+
+
+def set_warning_filters(filters: list[Any]) -> None:
+    entries = []
+    for action, owner, name, texts, line in filters:
+        message, module = (re.compile(*text) if isinstance(text, list) else text for text in texts)
+        if owner == "builtins":
+            category = getattr(sys.modules[owner], name)
+        else:
+            category = NamedCategory(name, (Warning,), {"__module__": owner})
+        entries.append((action, message, category, module, line))
+
+    warnings.resetwarnings()
+    warnings.filters.extend(entries)  # type: ignore[attr-defined]
+
+
+def set_numpy_errors(modes: dict[str, Any]) -> None:
+    try:
+        import numpy
+    except ImportError:
+        # Only the script uses numpy, and the image lacks it.
+        return
+
+    numpy.seterr(**modes)
+
+
 # The pickle of the function may need these.
 EARLY_SETTERS: dict[str, Callable[[Any], None]] = {
     "recursion_limit": set_recursion_limit,
@@ -131,6 +171,8 @@ LATE_SETTERS: dict[str, Callable[[Any], None]] = {
     "text_domain": set_text_domain,
     "socket_timeout": set_socket_timeout,
     "digit_limit": set_digit_limit,
+    "numpy_errors": set_numpy_errors,
+    "warning_filters": set_warning_filters,
 }
 
 

@@ -32,6 +32,37 @@ from ._worker.marea_pool_logging import (
 # Newer versions of cloudpickle give this file name to all code that they send.
 UNKNOWN_FILE = "<dynamic-code>"
 MARKED_FRAME = re.compile(rf'File "(.*)", line (\d+), in (.*)(\n[ |]*){SOURCE_MARK}')
+# As in the program, shorter values and lines are not masked, because they would match ordinary text.
+MIN_MASKED_BYTES = 4
+MIN_MASKED_LINE_BYTES = 8
+
+
+class Masker:
+    """Replaces each byte of a secret with `*`, as the program does in its logs. A pickle thus keeps its lengths."""
+
+    def __init__(self, values: Collection[str]) -> None:
+        self.secrets: set[bytes] = set()
+        for value in values:
+            whole = value.encode("utf-8", "surrogatepass").strip()
+            if len(whole) >= MIN_MASKED_BYTES:
+                self.secrets.add(whole)
+            lines = [line.strip() for line in whole.split(b"\n")]
+            self.secrets.update(line for line in lines if len(line) >= MIN_MASKED_LINE_BYTES)
+
+    def mask(self, value: Any) -> Any:
+        """Takes a field as `pack_value` returns it."""
+        if not self.secrets or type(value) not in (tuple, str, bytes):
+            return value
+        if type(value) is tuple:
+            return tuple(map(self.mask, value))
+        if type(value) is str:
+            return self.mask(value.encode("utf-8", "surrogatepass")).decode("utf-8", "surrogatepass")
+
+        masked = bytearray(value)
+        for secret in self.secrets:
+            for found in re.finditer(re.escape(secret), value):
+                masked[found.start() : found.end()] = b"*" * len(secret)
+        return bytes(masked)
 
 
 class SourceFinder:
@@ -65,13 +96,13 @@ class SourceFinder:
         source = linecache.getline(file, int(line)).strip()
         return f'File "{file}", line {line}, in {function}' + (indent + source if source else "")
 
-    def complete_record(self, record: logging.LogRecord) -> None:
-        if record.pathname == UNKNOWN_FILE:
-            record.pathname = self.find_file(record.pathname, record.funcName, record.lineno)
-            record.filename = os.path.basename(record.pathname)
-            record.module = os.path.splitext(record.filename)[0]
-        if record.exc_text:
-            record.exc_text = MARKED_FRAME.sub(self.complete_frame, record.exc_text)
+    def complete_fields(self, fields: dict[str, Any]) -> None:
+        if fields["pathname"] == UNKNOWN_FILE:
+            fields["pathname"] = self.find_file(UNKNOWN_FILE, fields["funcName"], fields["lineno"])
+            fields["filename"] = os.path.basename(fields["pathname"])
+            fields["module"] = os.path.splitext(fields["filename"])[0]
+        if fields["exc_text"]:
+            fields["exc_text"] = MARKED_FRAME.sub(self.complete_frame, fields["exc_text"])
 
 
 def list_loggers() -> list[logging.Logger]:
@@ -105,7 +136,7 @@ def describe_logging() -> dict[str, Any]:
 
 
 @contextlib.contextmanager
-def receive_records(folder: Path, sources: SourceFinder, progress: Progress) -> Iterator[None]:
+def receive_records(folder: Path, sources: SourceFinder, masker: Masker, progress: Progress) -> Iterator[None]:
     """Handles the records of local workers in a thread. The end of the block waits for those that were sent."""
     path = folder / PIPE_NAME
     if not any(map(list_active_handlers, list_loggers())) or not create_pipe(path):
@@ -114,7 +145,7 @@ def receive_records(folder: Path, sources: SourceFinder, progress: Progress) -> 
 
     with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader, open(path, "wb") as writer:
         os.set_blocking(reader.fileno(), True)
-        thread = threading.Thread(target=handle_messages, args=(reader, sources, progress), daemon=True)
+        thread = threading.Thread(target=handle_messages, args=(reader, sources, masker, progress), daemon=True)
         thread.start()
         try:
             yield
@@ -145,12 +176,12 @@ def read_messages(reader: BinaryIO) -> Iterator[bytes]:
             yield b"".join(unfinished.pop(message_id))
 
 
-def handle_messages(reader: BinaryIO, sources: SourceFinder, progress: Progress) -> None:
+def handle_messages(reader: BinaryIO, sources: SourceFinder, masker: Masker, progress: Progress) -> None:
     for data in read_messages(reader):
         try:
             message = Message(*pickle.loads(data))
-            record = build_record(message.fields)
-            sources.complete_record(record)
+            sources.complete_fields(message.fields)
+            record = build_record(message.fields, masker)
             with progress.hide_bar():
                 handle_record(record, message)
         except BaseException:  # noqa: BLE001
@@ -176,11 +207,13 @@ def handle_record(record: logging.LogRecord, message: Message) -> None:
                 handler.handle(record)
 
 
-def build_record(fields: dict[str, Any]) -> logging.LogRecord:
+def build_record(fields: dict[str, Any], masker: Masker) -> logging.LogRecord:
     record = logging.makeLogRecord({})
     started = record.created - record.relativeCreated / 1000
 
-    vars(record).update({name: unpack_value(value) for name, value in fields.items()})
+    vars(record).update({name: unpack_value(masker.mask(value)) for name, value in fields.items()})
+    # The name selects the filters, and may equal a weak password such as `postgres`.
+    record.name = fields["name"]
     record.relativeCreated = (record.created - started) * 1000
     return record
 

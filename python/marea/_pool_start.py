@@ -16,7 +16,7 @@ from ._errors import Error
 from ._findings import describe_findings
 from ._history import History
 from ._items import ResultUnpickler
-from ._logging import SourceFinder, receive_records
+from ._logging import Masker, SourceFinder, receive_records
 from ._map import derive_name
 from ._options import format_option, format_value, list_values
 from ._program import StreamReader
@@ -90,6 +90,8 @@ class PoolStart:
             if is_inner:
                 variables["XDG_STATE_HOME"] = str(self.folder)
             self.run = Run(name, {**options, "rows": "-"}, variables)
+            secrets = format_option("secret", options.get("secret") or [])
+            self.masker = Masker([os.environ.get(secret, "") for secret in secrets])
             self.lock = threading.Lock() if is_inner else run_locks.setdefault(name, threading.Lock())
             self.history = None if is_inner else History(self.run, self.job, calling)
             reason = self.history.describe_change() if self.history else ""
@@ -119,7 +121,7 @@ class PoolStart:
             with contextlib.ExitStack() as stack:
                 if not self.calling.is_on_cluster:
                     sources = SourceFinder(self.job.references.code)
-                    stack.enter_context(receive_records(self.folder, sources, self.progress))
+                    stack.enter_context(receive_records(self.folder, sources, self.masker, self.progress))
                 self.run.execute([], self.job.table, read_results, self.progress, read_stream)
         except KeyboardInterrupt:
             self.stop_task()

@@ -6,6 +6,7 @@ import contextlib
 import functools
 import os
 import re
+import shlex
 import sys
 import threading
 import types
@@ -133,8 +134,21 @@ class PoolStart:
 
     def stop_task(self) -> None:
         """A task would carry on after the program has ended."""
-        if self.calling.is_on_cluster:
-            self.run.program.execute(["stop", self.run.name, *self.run.location])
+        if not self.calling.is_on_cluster:
+            return
+
+        arguments = ["stop", self.run.name, *self.run.location]
+        problem = "stopping it was interrupted"
+        try:
+            completion = self.run.program.execute(arguments)
+            problem = str(completion.build_error()) if completion.exit_code != 0 else ""
+        except Error as error:
+            problem = str(error)
+        finally:
+            # Not a warning, which a filter could hide, or raise in place of the interrupt.
+            if problem:
+                command = shlex.join(["marea", *arguments])
+                print(f"error: the task may still run; stop it with `{command}`\n{problem}", file=sys.stderr)
 
     def load_results(self, is_done: Sequence[bool]) -> list[Any]:
         """Returns the result of each item, and None for those that are not done."""

@@ -105,9 +105,10 @@ class ResultStream:
             self.add_failures(error.failures)
             self.error = self.error or Error(str(error), error.exit_code)
         except BaseException as error:  # noqa: BLE001
-            self.error = self.error or error
-            if self.is_stopped and self.process:
+            # `read_stream` also ends the program after an error. After an interrupt, the start has stopped the task.
+            if self.process and (self.is_stopped or self.error) and not isinstance(error, KeyboardInterrupt):
                 self.start.stop_task()
+            self.error = self.error or error
         atexit.unregister(self.end)
         with self.changed:
             self.has_ended.set()

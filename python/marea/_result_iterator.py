@@ -103,7 +103,9 @@ class ResultStream:
                     self.start.execute(lambda _: [], self.read_stream)
         except PiecesFailed as error:
             self.add_failures(error.failures)
-            self.error = self.error or Error(str(error), error.exit_code)
+            # The failures are raised at their positions. Any other problem of the run must be raised, too.
+            if len(self.known) < len(self.marks) or self.start.run.status.get("error"):
+                self.error = self.error or Error(str(error), error.exit_code)
         except BaseException as error:  # noqa: BLE001
             # `read_stream` also ends the program after an error. After an interrupt, the start has stopped the task.
             if self.process and (self.is_stopped or self.error) and not isinstance(error, KeyboardInterrupt):
@@ -177,7 +179,10 @@ class ResultStream:
         with self.changed:
             if self.taken == len(self.marks):
                 raise StopIteration
-            if (index := self.find_next()) is not None:
+
+            # If a run fails although each item has an outcome, the outcomes may be stale.
+            is_rejected = self.error is not None and not self.is_stopped and len(self.known) == len(self.marks)
+            if not is_rejected and (index := self.find_next()) is not None:
                 self.taken += 1
                 return self.outcomes.pop(index)
             if not self.has_ended.is_set():

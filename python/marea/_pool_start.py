@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, BinaryIO
 
 from ._errors import Error
-from ._findings import describe_findings
+from ._findings import describe_findings, refuse_other_arguments
 from ._history import History
 from ._items import ResultUnpickler
 from ._logging import Masker, SourceFinder, receive_records
@@ -165,6 +165,8 @@ class PoolStart:
                 if output.read(len(mark)) != mark:
                     raise replaced
                 results[index] = self.load_result(output, index)
+
+        refuse_other_arguments(self.job.findings, self.run)
         return results
 
     def load_result(self, output: BinaryIO, index: int) -> Any:

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from ._errors import Error, Failure, PiecesFailed
+from ._findings import refuse_other_arguments
 from ._pool_start import PoolStart
 from ._run import list_failures
 from ._worker.marea_pool_job import EARLY_FOLDER, LENGTH_BYTES
@@ -101,10 +102,11 @@ class ResultStream:
                 self.earlier_start = self.start.run.fetch_status().get("start")
                 if not self.is_stopped:
                     self.start.execute(lambda _: [], self.read_stream)
+                    refuse_other_arguments(self.start.job.findings, self.start.run)
         except PiecesFailed as error:
             self.add_failures(error.failures)
-            # The failures are raised at their positions. Any other problem of the run must be raised, too.
-            if len(self.known) < len(self.marks) or self.start.run.status.get("error"):
+            # The failures are raised at their positions. This error is for the items that have not run.
+            if len(self.known) < len(self.marks):
                 self.error = self.error or Error(str(error), error.exit_code)
         except BaseException as error:  # noqa: BLE001
             # `read_stream` also ends the program after an error. After an interrupt, the start has stopped the task.

@@ -17,6 +17,7 @@ import tempfile
 import textwrap
 import time
 import unittest
+from collections.abc import Callable
 from pathlib import Path
 from unittest import mock
 
@@ -53,6 +54,27 @@ def write_file(name: str, text: str) -> None:
 def run_python(*arguments: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, *arguments]
     return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
+
+
+def use_stand_in(script: str) -> None:
+    """Replaces the program by a shell script until the end of a `FolderTest`."""
+    write_file("stand-in", f"#!/bin/sh\n{script}")
+    os.chmod("stand-in", 0o755)
+    os.environ["MAREA_PROGRAM"] = os.path.abspath("stand-in")
+
+
+def write_cached_reader() -> None:
+    """Writes `cached.py`, whose function never checks its copy of `raw.txt`."""
+    source = """
+        import os, pathlib, shutil
+        def read(item):
+            if not os.path.exists(".cache/table"):
+                os.makedirs(".cache", exist_ok=True)
+                shutil.copyfile("raw.txt", ".cache/table")
+            return pathlib.Path(".cache/table").read_text()
+    """
+    write_file("cached.py", source)
+    write_file("raw.txt", "old")
 
 
 class OptionsTest(unittest.TestCase):
@@ -99,6 +121,36 @@ class RunTest(FolderTest):
             marea.run(["echo"], name="twice", each="missing")
         self.assertNotIsInstance(caught.exception, marea.PiecesFailed)
         self.assertEqual(caught.exception.exit_code, 2)
+
+    def test_a_stale_result_raises_the_message_of_the_program(self) -> None:
+        write_cached_reader()
+        calls: list[Callable[[], object]] = [
+            functools.partial(marea.run, name="table", call="cached.py:read", range="1..2", workers=1),
+            functools.partial(marea.map, "cached.py:read", [1, 2], workers=1),
+        ]
+        for call in calls:
+            call()
+            write_file("raw.txt", Path("raw.txt").read_text() + " and more")
+            with self.assertRaisesRegex(marea.Error, r"\.cache/table") as caught:
+                call()
+            self.assertNotIsInstance(caught.exception, marea.PiecesFailed)
+            self.assertNotIn("pieces done", str(caught.exception))
+            self.assertEqual(caught.exception.exit_code, 1)
+            os.remove(".cache/table")
+
+    def test_an_edit_of_the_notebook_of_vs_code_repeats_nothing(self) -> None:
+        script = "import marea, os; __vsc_ipynb_file__ = os.path.abspath('fits.ipynb'); "
+        script += "marea.run(['true'], name='fits', range='1..1', no_observe=True)"
+        for name in ("JPY_SESSION_NAME", "JPY_PARENT_PID"):
+            os.environ.pop(name, None)
+        write_file("other.ipynb", "old")
+        write_file("fits.ipynb", "old")
+        run_python("-c", script)
+
+        write_file("fits.ipynb", "newer")
+        self.assertIn("1 reused", run_python("-c", script).stderr)
+        write_file("other.ipynb", "newer")
+        self.assertIn("again, because other.ipynb", run_python("-c", script).stderr)
 
     def test_ctrl_c_stops_the_pieces(self) -> None:
         # A shell starts its background jobs, which may include these tests, with the signal ignored.

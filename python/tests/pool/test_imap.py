@@ -2,10 +2,11 @@
 
 import multiprocessing
 import os
+import runpy
 import time
 from pathlib import Path
 
-from test_package import TIMEOUT_SECONDS, FolderTest
+from test_package import TIMEOUT_SECONDS, FolderTest, write_cached_reader, write_file
 
 import marea
 
@@ -82,6 +83,20 @@ class IteratorTest(FolderTest):
     def test_a_problem_of_the_run_is_raised(self):
         with self.assertRaisesRegex(marea.Error, "no-such-option"):
             next(marea.Pool(no_such_option=1).imap(abs, [1]))
+
+    def test_stale_results_raise_before_the_last_one_is_taken(self):
+        write_cached_reader()
+        read = runpy.run_path("cached.py")["read"]
+        pool = marea.Pool(1)
+        pool.map(read, [1, 2])
+        write_file("raw.txt", "newer")
+
+        for method in [pool.imap, pool.imap_unordered, pool.map]:
+            with self.subTest(method.__name__), self.assertRaisesRegex(marea.Error, r"\.cache/table"):
+                list(zip(range(2), method(read, [1, 2])))
+
+        os.remove(".cache/table")
+        self.assertEqual(list(pool.imap(read, [1, 2])), ["newer"] * 2)
 
 
 class InitializerTest(FolderTest):

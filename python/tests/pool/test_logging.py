@@ -69,6 +69,34 @@ class LoggingTest(FolderTest):
         self.assertIn("1 reused", log)
         self.assertEqual([line for line in lines if "item" in line], ["ERROR:root:item 1"])
 
+    def test_secrets_are_masked_in_every_part_of_a_record(self):
+        script = """
+            import json, logging, marea, os, types
+            class Whole(logging.Formatter):
+                def format(self, record): return json.dumps(vars(record), default=repr, ensure_ascii=False)
+            logging.basicConfig(filename="job.log", encoding="utf-8")
+            logging.root.handlers[0].setFormatter(Whole())
+            def work(x):
+                key, pem = os.environ["KEY"], os.environ["PEM"]
+                logging.error("key=%s pem=%r short=%s", key, pem, os.environ["SHORT"])
+                logging.error({"key": [key]}, extra={"raw": key.encode(), "login": types.SimpleNamespace(key=key)})
+                try:
+                    raise ValueError("hunter2-é")
+                except ValueError:
+                    logging.exception("refused")
+                logging.root.handle(logging.makeLogRecord({"name": "root", "levelno": 40, "stack_info": key}))
+            marea.Pool(1, secret=["KEY", "PEM", "SHORT"]).map(work, [1])
+        """
+        os.environ.update(KEY="hunter2-é", PEM="first line\nsecond line\n", SHORT="key")
+        lines, _ = self.start(script)
+
+        self.assertNotRegex("".join(lines), "hunter2|first line|second line")
+        self.assertRegex(lines[0], r"key=\*{10} pem='\*{10}\\\\n\*{11}\\\\n' short=key")
+        self.assertIn('{"key": ["**********"]}', lines[1])
+        self.assertIn("namespace(key='**********')", lines[1])
+        self.assertIn("ValueError: **********", lines[2])
+        self.assertIn('"stack_info": "**********"', lines[3])
+
     def test_records_arrive_while_the_call_runs(self):
         script = """
             import logging, marea, os, time

@@ -6,7 +6,7 @@ import signal
 
 import nbclient
 import nbformat
-from test_package import FolderTest, write_file
+from test_package import FolderTest, run_python, write_file
 
 OPTIONS = json.loads(os.environ.get("POOL_OPTIONS", "{}"))
 TIMEOUT_SECONDS = 300
@@ -77,6 +77,17 @@ class NotebookTest(FolderTest):
         second = Client(edited).read_printed()
         self.assertEqual(second[:3], first)
         self.assertEqual(len(set(second)), 8)
+
+    def test_a_terminal_and_a_kernel_reuse_each_others_results(self):
+        cell = "def draw(_): return os.urandom(8).hex()\nprint(*pool.map(draw, range({})))"
+        first = Client([START, cell.format(1)]).read_printed()
+
+        write_file("job.py", f"{START}\n{cell.format(2)}")
+        finished = run_python("-B", "job.py")
+        second = finished.stdout.split()
+        self.assertEqual(second[:1], first, finished.stderr)
+
+        self.assertEqual(Client([START, cell.format(2)]).read_printed(), second)
 
     def test_an_interrupt_keeps_the_finished_items(self):
         self.assertEqual(Client([START, SLOW], interrupt_at="3/5").read_printed(), ["True"])

@@ -82,32 +82,35 @@ class ReuseTest(FolderTest):
             ({"depth": "os.urandom(4)[0] + 2"}, "changed: `DEPTH`\n"),
             ({"depth": 1}, "2 reused"),
             ({"rate": 2}, "changed: the values in its `partial`\n"),
-            ({"mode": "b"}, 'changed: `os.environ["MODE"]`\n'),
+            ({"mode": "b"}, "because the variable MODE has changed"),
             ({"count": 3}, "1 piece is new"),
         ]:
             values.update(edit)
             self.assertIn(note, self.start(script.format(**values)))
         self.assertIn("changed: `sys.argv`\n", self.start(script.format(**values), "--fast"))
 
-    def test_state_that_the_function_does_not_read_repeats_nothing(self):
-        script = """
-            import marea, os, sys
-            os.environ["OTHER"] = os.environ["OMP_NUM_THREADS"] = sys.argv[1]
-            marea.Pool(1).map(lambda x: os.environ.get("MODE", "a"), [1])
-        """
+    def test_arguments_that_the_function_does_not_read_repeat_nothing(self):
+        script = "import marea; marea.Pool(1).map(abs, [1])"
         self.start(script, "1")
-        for _ in range(2):
-            self.assertRegex(self.start(script, "2"), "1 reused(.|\n)*has changed OTHER in os.environ")
-        self.assertNotIn("Warning", self.start(script, "1"))
+        self.assertIn("1 reused", self.start(script, "2"))
 
-    def test_arguments_that_only_installed_code_reads_get_a_warning_once_they_change(self):
+    def test_arguments_that_only_installed_code_reads_raise_an_error_once_they_change(self):
         script = """
-            import fileinput, marea
-            marea.Pool(1).map(lambda _: list(fileinput.input()), [1])
+            import fileinput, marea, sys
+            print(*marea.Pool(1, {}).{}(lambda _: [list(fileinput.input()), {}][0], [1]))
         """
         for name in "ab":
             write_file(name, name)
-        self.assertEqual(["sys.argv" in self.start(script, name) for name in "aab"], [False, False, True])
+        for _ in range(2):
+            self.start(script.format("", "map", 0), "a")
+
+        for method in ["map", "imap"]:
+            write_file("job.py", script.format("", method, 0))
+            self.assertRegex(run_python("-B", "job.py", "b").stderr, "Error: the results may be stale.*sys.argv")
+
+        self.assertIn("1 reused", self.start(script.format("keep_results=True", "map", 0), "b"))
+        write_file("job.py", script.format("", "map", "sys.argv"))
+        self.assertEqual(run_python("-B", "job.py", "b").stdout, "['b']\n")
 
     def test_another_version_of_the_workers_repeats_nothing(self):
         shutil.copytree(Path(PACKAGES, "marea"), "marea", ignore=shutil.ignore_patterns("__pycache__"))
@@ -141,9 +144,9 @@ class WarningTest(FolderTest):
 
     def test_draws_after_a_seed_of_the_initializer_get_a_warning_once_they_are_reused(self):
         pool = marea.Pool(1, random.seed, [1])
-        with warnings.catch_warnings():
-            warnings.simplefilter("error")
+        with warnings.catch_warnings(record=True) as caught:
             self.assertEqual(pool.map(lambda _: random.random(), [1]), [random.Random(1).random()])
+        self.assertEqual(caught, [])
         with self.assertWarnsRegex(UserWarning, "which the initializer has set up"):
             pool.map(lambda _: random.random(), [1, 2])
 

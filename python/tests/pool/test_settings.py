@@ -1,13 +1,15 @@
-"""Tests which settings of the standard library and which inherited variables a pool's results follow."""
+"""Tests which settings and which variables of the environment a pool's results follow."""
 
 import decimal
+import functools
 import os
 import subprocess
 import time
+import warnings
 from pathlib import Path
-from unittest import mock
 
-from test_package import FolderTest, run_python, write_file
+import numpy
+from test_package import FolderTest, run_python, use_stand_in, write_file
 
 import marea
 from marea._staging import Calling, stage_job
@@ -30,7 +32,6 @@ SETTINGS = [
         f"{THIRD}, ThreadPoolExecutor().submit(lambda: {THIRD}).result()",
         "`decimal.DefaultContext`",
     ),
-    ("os.environ['TZ'] = 'UTC-5'; time.tzset()", "time.localtime(0).tm_hour", '`os.environ["TZ"]`'),
     ("calendar.setfirstweekday(calendar.SUNDAY)", "calendar.monthcalendar(2024, 1)", "`calendar.setfirstweekday`"),
     ("sys.set_int_max_str_digits(0)", "sys.get_int_max_str_digits()", "`sys.set_int_max_str_digits`"),
     ("csv.field_size_limit(10**7)", "csv.field_size_limit()", "`csv.field_size_limit`"),
@@ -99,54 +100,139 @@ class SettingsTest(ScriptTest):
         write_file("job.py", SCRIPT.format(setup=f"{setup}; del os.environ['LOCPATH']", expression="x"))
         self.assertRegex(run_python("-B", "job.py").stderr, "Error: .*locale de_DE .* do not have that locale")
 
-    def test_a_cluster_gets_the_time_zone_of_the_script(self):
-        localtime = time.localtime
-        calling = Calling(lambda _: localtime(0).tm_hour, None, (), False, False, False, True, False, ())
-        Path("upload").mkdir()
-        with mock.patch.dict(os.environ, TZ="UTC-5"):
-            stage_job(Path("upload"), [1], calling)
-        finished = run_python("-B", "-I", "-c", WORKER)
-        self.assertEqual(finished.stdout, "5\n", finished.stderr)
 
-
-class InheritedVariablesTest(ScriptTest):
-    def test_the_program_gets_the_names_in_the_sent_code(self):
+class ErrorSettingsTest(ScriptTest):
+    def test_calls_raise_as_in_a_loop_and_do_not_reuse_results_of_other_settings(self):
         script = """
-            import functools, marea, os
-            os.environ["OWN"] = "1"
-            KEYS = ["LISTED", "not a name"]
-            def work(x, key, other="DEFAULT"):
-                return "OWN", "UPPER", "X", "lower", "echo $plain ${braced:-1}", x in ("ONE", "TWO"), KEYS
-            marea.Pool(1).map(functools.partial(work, key="BOUND"), ["ITEM"])
-            marea.Pool(1).map(lambda _: os.getenv("lower"), [1])
-            marea.Pool(1).map(abs, [1])
+            import marea, numpy, warnings
+            from scipy.linalg import LinAlgWarning
+            class Doubt(UserWarning): pass
+            class DeepDoubt(Doubt): pass
+            def work(x):
+                try:
+                    if x == 0: numpy.log(-1.0)
+                    if x == 1: warnings.warn("No convergence", DeepDoubt)
+                    if x == 2: warnings.warn("singular", LinAlgWarning)
+                    if x == 3: warnings.warn("old", DeprecationWarning)
+                except Exception as error:
+                    return type(error).__name__
+            for setup in [
+                "",
+                "numpy.seterr(invalid='raise')",
+                "warnings.simplefilter('error', RuntimeWarning)",
+                "warnings.simplefilter('error', RuntimeWarning); numpy.seterr(all='ignore')",
+                "warnings.simplefilter('error', LinAlgWarning)",
+                "warnings.simplefilter('error', Doubt)",
+                "warnings.simplefilter('error')",
+                "warnings.simplefilter('error'); warnings.filterwarnings('ignore', 'no conv')",
+                "warnings.filterwarnings('error', module='other')",
+                "warnings.filterwarnings('error', module='__main__')",
+            ]:
+                with warnings.catch_warnings(), numpy.errstate(**numpy.geterr()):
+                    exec(setup)
+                    assert marea.Pool(1).map(work, range(4)) == list(map(work, range(4))), setup
         """
-        program = os.environ["MAREA_PROGRAM"]
-        write_file(
-            "record", f'#!/bin/sh\n[ "$1" = run ] && echo "$MAREA_NAMED_VARIABLES" >>names\nexec "{program}" "$@"'
-        )
-        os.chmod("record", 0o755)
-        os.environ.update(MAREA_PROGRAM="./record", MAREA_NAMED_VARIABLES="OUTER")
+        log = self.start(script)
+        self.assertIn("4 pieces run again, because the function has changed: `numpy.seterr`", log)
+        self.assertIn("4 pieces run again, because the function has changed: the filters of `warnings`", log)
 
-        self.start(script)
-        names = ["BOUND DEFAULT LISTED ONE TWO UPPER braced plain", "lower", ""]
-        self.assertEqual(Path("names").read_text().splitlines(), names)
+    def test_settings_that_raise_nothing_reach_the_workers_and_repeat_nothing(self):
+        setup = "import IPython.core.completer, numpy, scipy.stats, warnings"
+        setup += "; warnings.simplefilter('ignore'); numpy.seterr(all='ignore')"
+        self.start(SCRIPT.format(setup="", expression="x"))
+        self.assertIn("1 reused", self.start(SCRIPT.format(setup=setup, expression="x")))
 
-    def test_only_a_named_variable_repeats_the_items(self):
+        self.start(SCRIPT.format(setup=setup, expression="warnings.filters[0], numpy.geterr()"))
+
+    def test_concurrent_calls_get_the_error_modes_of_numpy(self):
+        async def read_later(_):
+            return numpy.geterr()["divide"]
+
+        pool = marea.Pool(1, concurrency=2)
+        with numpy.errstate(divide="raise"):
+            self.assertEqual(pool.map(lambda _: numpy.geterr()["divide"], range(3)), ["raise"] * 3)
+            self.assertEqual(pool.map(read_later, range(3)), ["raise"] * 3)
+
+
+class ClusterTest(FolderTest):
+    def start_worker(self, function, **fields):
+        """Calls the function with only the files that a cluster gets, and without installed packages."""
+        Path("upload").mkdir()
+        stage_job(Path("upload"), [1], Calling(function, None, (), False, False, False, True, False, (), **fields))
+        return run_python("-B", "-I", "-S", "-c", WORKER)
+
+    def test_filters_arrive_in_an_image_without_the_packages_of_the_script(self):
+        with warnings.catch_warnings(), numpy.errstate(all="raise"):
+            warnings.simplefilter("error", RuntimeWarning)
+            warnings.simplefilter("ignore", numpy.exceptions.RankWarning)
+            finished = self.start_worker(functools.partial(warnings.warn, "no convergence", RuntimeWarning))
+        self.assertRegex(finished.stderr, "Traceback(.|\n)*\nRuntimeWarning: no convergence")
+
+    def test_the_time_zone_travels_unless_the_options_give_one(self):
+        use_stand_in('printf "%s\\n" "$@" | grep TZ >arguments; exit 2')
+        os.environ["TZ"] = "JST-9"
+        for options, expected in [({}, "--set=TZ=JST-9\n"), ({"set": {"TZ": "UTC"}}, "--set=TZ=UTC\n")]:
+            with self.assertRaises(marea.Error):
+                marea.Pool(image="python:3-slim", **options).map(time.localtime, [0])
+            self.assertEqual(Path("arguments").read_text(), expected)
+
+    def test_workers_say_that_they_lack_the_time_zone(self):
+        self.assertIn("do not have that zone", self.start_worker(abs, time_zone="Moon/Tycho").stderr)
+
+    def test_a_failed_stop_is_reported_once_with_the_command(self):
+        use_stand_in("""
+            case $1 in
+            run) [ -e slow ] && : >started && exec sleep 600; exit 130 ;;
+            stop) [ -e reachable ] || { echo 'error: cannot reach the server' >&2; exit 4; } ;;
+            esac
+        """)
+        pool = marea.Pool(image="python:3-slim", server="http://127.0.0.1:47931")
+        report = "`marea stop pool-abs --server=http://127.0.0.1:47931`\ncannot reach the server\n"
+
+        with self.assertRaises(KeyboardInterrupt):
+            pool.map(abs, [1])
+        with self.assertRaises(KeyboardInterrupt):
+            next(pool.imap(abs, [1]))
+        self.assertEqual(self.progress.getvalue().count(report), 2)
+
+        Path("slow").touch()
+        with pool:
+            results = pool.imap(abs, [1])
+            while results.is_running and not Path("started").exists():
+                time.sleep(0.01)
+        self.assertEqual(self.progress.getvalue().count(report), 3)
+
+        Path("slow").rename("reachable")
+        with self.assertRaises(KeyboardInterrupt):
+            marea.Pool(image="python:3-slim").map(abs, [1])
+        self.assertEqual(self.progress.getvalue().count("may still run"), 3)
+
+
+class VariablesTest(ScriptTest):
+    def test_the_time_zone_of_the_shell_and_of_the_script_counts(self):
+        for zone, setup in [("UTC0", ""), ("JST-9", ""), ("JST-9", "os.environ['TZ'] = 'UTC-5'; time.tzset()")]:
+            os.environ["TZ"] = zone
+            log = self.start(SCRIPT.format(setup=setup, expression="time.localtime(0).tm_hour"))
+        self.assertIn("1 piece runs again, because the variable TZ has changed", log)
+
+    def test_a_variable_that_only_installed_code_reads_counts_until_its_value_is_restored(self):
+        script = SCRIPT.format(setup="", expression="os.path.expanduser('~')")
+        for home, note in [("/first-home", "1 piece"), ("/other-home", "variable HOME"), ("/first-home", "1 reused")]:
+            os.environ["HOME"] = home
+            self.assertIn(note, self.start(script))
+
+    def test_options_keep_the_results_although_the_script_changes_a_variable(self):
         script = """
             import marea, os
-            def work(x): return os.getenv("STAGE", "")[-5:], os.getenv("KEY") is None, os.getenv("PWD") is None
-            assert marea.Pool(1, secret="KEY").map(work, [1, 2]) == [work(1)] * 2
+            os.environ["STAGE"] = "{stage}"
+            marea.Pool(1, name="{name}", **{options}).map(lambda _: len(os.environ["STAGE"]), [1])
         """
-        os.environ.update(KEY="first-key", PWD="/first")
-        os.environ.pop("STAGE", None)
-        self.start(script)
+        for name, value in [("ignore", "STAGE"), ("secret", "STAGE"), ("keep_results", True)]:
+            with self.subTest(name):
+                self.start(script.format(stage="stage-for-tests", name=name, options={}))
+                log = self.start(script.format(stage="stage-for-users", name=name, options={name: value}))
+                self.assertIn("1 reused", log)
+                self.assertNotIn("Warning", log)
 
-        for stage in ["stage-for-tests", "stage-for-users"]:
-            os.environ["STAGE"] = stage
-            self.assertIn("2 pieces run again, because the variable STAGE has changed", self.start(script))
-
-        os.environ.update(OTHER="1", KEY="other-key", PWD="/other")
-        self.assertIn("2 reused", self.start(script))
         for path in filter(Path.is_file, Path(os.environ["XDG_STATE_HOME"]).rglob("*")):
-            self.assertNotIn(b"stage-for-users", path.read_bytes(), path)
+            self.assertNotIn(b"stage-for-", path.read_bytes(), path)

@@ -93,8 +93,7 @@ def find_loaded(name: str) -> Any:
 
 def read_error_settings() -> Iterator[Setting]:
     """All filters and modes reach the workers. They count for reuse only if they decide whether a call raises."""
-    # Since Python 3.14, a context may have filters of its own.
-    filters = list(getattr(warnings, "_get_filters", lambda: warnings.filters)())
+    filters = list_filters()
     yield Setting("warning_filters", "warnings", list(map(describe_filter, filters)), None)
 
     deciding = select_deciding_filters(filters)
@@ -104,6 +103,17 @@ def read_error_settings() -> Iterator[Setting]:
         modes = read_modes()
         may_raise = bool(deciding) or not {"raise", "call", "log"}.isdisjoint(modes.values())
         yield Setting("numpy_errors", "numpy", modes, DEFAULT_NUMPY_ERRORS, "`numpy.seterr`" if may_raise else "")
+
+
+def list_filters() -> list[Any]:
+    """Returns the filters of `warnings`, each with one category. `simplefilter` also takes a tuple of them."""
+    # Since Python 3.14, a context may have filters of its own.
+    current: Any = getattr(warnings, "_get_filters", lambda: warnings.filters)()
+    filters = []
+    for action, message, categories, module, line in list(current):
+        for category in categories if isinstance(categories, tuple) else [categories]:
+            filters.append((action, message, category, module, line))
+    return filters
 
 
 def select_deciding_filters(filters: list[Any]) -> list[Any]:

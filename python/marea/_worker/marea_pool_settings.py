@@ -117,11 +117,18 @@ def set_recursion_limit(limit: int) -> None:
     sys.setrecursionlimit(max(limit, MIN_RECURSION_LIMIT))
 
 
-class NamedCategory(type):
-    """Matches a category of warnings by its name, so that a worker need not import its package, or even have it."""
+def find_category(module: str, name: str) -> type:
+    """Returns a category of warnings, or one that matches it by name. A worker need not import its package."""
+    category = getattr(sys.modules.get(module), "__dict__", {}).get(name)
+    if isinstance(category, type):
+        return category
 
-    def __subclasscheck__(cls, other: type) -> bool:
-        return any((base.__module__, base.__name__) == (cls.__module__, cls.__name__) for base in other.__mro__)
+    # Local, so that it travels by value when scikit-learn sends the filters to processes of its own.
+    class NamedCategory(type):
+        def __subclasscheck__(cls, other: type) -> bool:
+            return any((base.__module__, base.__name__) == (module, name) for base in other.__mro__)
+
+    return NamedCategory(name, (Warning,), {"__module__": module})
 
 
 def describe_filter(entry: tuple[Any, ...]) -> list[Any]:
@@ -135,11 +142,7 @@ def set_warning_filters(filters: list[Any]) -> None:
     entries = []
     for action, owner, name, texts, line in filters:
         message, module = (re.compile(*text) if isinstance(text, list) else text for text in texts)
-        if owner == "builtins":
-            category = getattr(sys.modules[owner], name)
-        else:
-            category = NamedCategory(name, (Warning,), {"__module__": owner})
-        entries.append((action, message, category, module, line))
+        entries.append((action, message, find_category(owner, name), module, line))
 
     warnings.resetwarnings()
     warnings.filters.extend(entries)  # type: ignore[attr-defined]

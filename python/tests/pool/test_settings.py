@@ -4,10 +4,12 @@ import decimal
 import functools
 import os
 import subprocess
+import sys
 import time
 import warnings
 from pathlib import Path
 
+import cloudpickle
 import numpy
 from test_package import FolderTest, run_python, use_stand_in, write_file
 
@@ -123,6 +125,7 @@ class ErrorSettingsTest(ScriptTest):
                 "warnings.simplefilter('error', RuntimeWarning); numpy.seterr(all='ignore')",
                 "warnings.simplefilter('error', LinAlgWarning)",
                 "warnings.simplefilter('error', Doubt)",
+                "warnings.simplefilter('error', (Doubt, DeprecationWarning))",
                 "warnings.simplefilter('error')",
                 "warnings.simplefilter('error'); warnings.filterwarnings('ignore', 'no conv')",
                 "warnings.filterwarnings('error', module='other')",
@@ -143,6 +146,15 @@ class ErrorSettingsTest(ScriptTest):
         self.assertIn("1 reused", self.start(SCRIPT.format(setup=setup, expression="x")))
 
         self.start(SCRIPT.format(setup=setup, expression="warnings.filters[0], numpy.geterr()"))
+
+    def test_a_call_can_send_the_filters_to_another_process_as_scikit_learn_does(self):
+        def send_filters(_):
+            code = "import pickle, sys; print(pickle.load(sys.stdin.buffer)[0][2].__name__)"
+            return subprocess.check_output([sys.executable, "-c", code], input=cloudpickle.dumps(warnings.filters))
+
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore", type("Doubt", (UserWarning,), {"__module__": "absent"}))
+            self.assertEqual(marea.Pool(1).map(send_filters, [1]), [b"Doubt\n"])
 
     def test_concurrent_calls_get_the_error_modes_of_numpy(self):
         async def read_later(_):

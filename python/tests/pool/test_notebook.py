@@ -79,7 +79,8 @@ class NotebookTest(FolderTest):
         self.assertEqual(len(set(second)), 8)
 
     def test_a_terminal_and_a_kernel_reuse_each_others_results(self):
-        cell = "def draw(_): return os.urandom(8).hex()\nprint(*pool.map(draw, range({})))"
+        # Python compiles `os.urandom(8)` differently in a cell and in a file that imports `os`.
+        cell = "from os import urandom\ndef draw(_): return urandom(8).hex()\nprint(*pool.map(draw, range({})))"
         first = Client([START, cell.format(1)]).read_printed()
 
         write_file("job.py", f"{START}\n{cell.format(2)}")

@@ -113,13 +113,15 @@ class ReuseTest(FolderTest):
         self.assertEqual(run_python("-B", "job.py", "b").stdout, "['b']\n")
 
     def test_another_version_of_the_workers_repeats_nothing(self):
-        shutil.copytree(Path(PACKAGES, "marea"), "marea", ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(Path(PACKAGES, "marea"), "../packages/marea", ignore=shutil.ignore_patterns("__pycache__"))
+        os.environ["PYTHONPATH"] = os.path.abspath("../packages")
         script = """
             import marea
             for name in ["observed", "unobserved"]: marea.Pool(1, name=name, no_observe=name != "observed").map(abs, [1])
         """
         self.start(script)
-        for path in set(Path("marea/_worker").glob("*.py")) - {Path("marea/_worker", WORKER_FILE.name)}:
+        workers = Path("../packages/marea/_worker")
+        for path in set(workers.glob("*.py")) - {workers / WORKER_FILE.name}:
             path.write_text(path.read_text() + "# A comment.\n")
         self.assertEqual(self.start(script).count("1 reused"), 2)
 

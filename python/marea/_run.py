@@ -62,7 +62,7 @@ class Run:
         if completion.exit_code == 0:
             return
         # Without failed pieces in the status of this start, the rows may be those of an earlier start.
-        if completion.exit_code != EXIT_FAILED or not status.get("failed"):
+        if completion.exit_code != EXIT_FAILED or not status.get("failed") or status.get("stale"):
             raise completion.build_error()
         rows = self.fetch_rows()
         failures = list_failures(status, rows)

@@ -74,7 +74,7 @@ fn a_tagged_cache_that_nothing_checks_is_outdated_after_an_edit() {
         user.write(edited, text);
         assert_reports(
             &run_job(&user, 1),
-            0,
+            1,
             &[
                 &format!("table, which is outdated, because {edited} has"),
                 " 0 reused",
@@ -167,7 +167,7 @@ fn an_index_that_a_program_refreshes_is_an_input_of_all_pieces() {
 }
 
 #[test]
-fn the_warning_about_an_edited_log_outlasts_a_new_piece() {
+fn the_failure_for_an_edited_log_outlasts_a_new_piece() {
     require_linux!("observing");
     let user = create_user("cat table > /dev/null; echo $1 >> table");
     user.write("table", "");
@@ -177,8 +177,8 @@ fn the_warning_about_an_edited_log_outlasts_a_new_piece() {
     for _ in 0..2 {
         assert_reports(
             &user.run("run r --grid x=a,b,c -- sh job.sh {x}"),
-            0,
-            &["warning: table has changed"],
+            1,
+            &["stale: table has changed"],
         );
     }
 }
@@ -239,7 +239,7 @@ fn a_test_for_an_existing_file_is_no_check_of_its_age() {
     user.write("raw", "new\n");
     assert_reports(
         &run_job(&user, 1),
-        0,
+        1,
         &["a.table, which is outdated, because raw has changed"],
     );
 }

@@ -62,8 +62,9 @@ fn a_pattern_must_stay_below_the_working_folder_and_a_file_of_several_pieces_is_
         &["no file that --collect matches"],
     );
     for option in ["", "--no-observe"] {
-        let line =
-            format!("run r --range 1..1 --again --collect copy* {option} -- cp -p all copy{{}}");
+        let line = format!(
+            "run copies --range 1..1 --again --collect copy* {option} -- cp -p all copy{{}}"
+        );
         assert_reports(&user.run(&line), 0, &["the result's 1 file"]);
     }
 }

@@ -11,14 +11,14 @@ use testkit_base::{
 use crate::PROGRAM;
 
 /// Runs a command in `/`, as the released runs were. Observed runs know the programs and libraries of the computer that
-/// stored them, which may differ from these.
+/// stored them, which may differ from these, and for unobserved ones, `/` is too large to compare.
 fn run_in_root(user: &User, line: &str, more: &[&str]) -> Ran {
     let line = match line
         .strip_prefix("run ")
         .and_then(|rest| rest.split_once(' '))
     {
         Some((name, rest)) => {
-            format!("run {name} --ignore /bin/** --ignore /lib/** --ignore /usr/** {rest}")
+            format!("run {name} --ignore /*/ --keep-results {rest}")
         }
         None => line.to_owned(),
     };
@@ -138,6 +138,10 @@ fn check_plain_runs(version: &str) {
 /// A run whose script reads `model` and `settings`, and loads `words.sh`, which `2d3e3171` did not follow.
 const LINE: &str = "run scripts --range 1..2 --input model -- ./work.sh {} settings";
 
+fn keep(line: &str) -> String {
+    line.replace(" -- ", " --keep-results -- ")
+}
+
 fn open_run_with_scripts() -> User {
     let user = User::new(PROGRAM);
     unpack(
@@ -168,7 +172,7 @@ fn a_released_run_adopts_the_files_that_are_newly_followed_even_after_a_typo() {
         0,
         &["because the command has changed"],
     );
-    assert_reports(&user.run(LINE), 0, &["2 reused"]);
+    assert_reports(&user.run(&keep(LINE)), 0, &["2 reused"]);
     user.write("words.sh", "WORD=new\n");
     let ran = user.run(LINE);
     assert_reports(&ran, 0, &["because words.sh has changed"]);
@@ -189,35 +193,20 @@ fn a_released_run_is_not_reused_if_a_file_that_it_knew_has_changed() {
 }
 
 #[test]
-fn a_released_run_is_reused_with_a_note_about_its_variables_until_one_changes() {
+fn a_released_run_lacks_its_variables_and_runs_once_more_unless_it_is_kept() {
     let user = open_run_with_scripts();
-    user.write("words.sh", "WORD=$STAGE\n");
-    let run = |stage| {
-        Ran::from(
-            user.prepare(LINE, &[])
-                .env("STAGE", stage)
-                .output()
-                .expect("started"),
-        )
-    };
+    let reason = "an earlier version of Marea has not recorded the variables; --keep-results";
+    assert_reports(&user.run(LINE), 0, &[reason, " 0 reused"]);
+    assert_reports(&user.run(LINE), 0, &[" 2 reused"]);
 
-    for _ in 0..2 {
-        assert_reports(
-            &run("dev"),
-            0,
-            &[
-                "without the variables that their scripts name: STAGE;",
-                "2 reused",
-            ],
-        );
-    }
+    let mut user = open_run_with_scripts();
+    assert_reports(&user.run(&keep(LINE)), 0, &[" 2 reused"]);
+    assert_reports(&user.run(LINE), 0, &[" 2 reused"]);
 
-    let ran = run("prod");
-    assert_reports(&ran, 0, &["because the variable STAGE has changed"]);
-    assert!(
-        ran.out.starts_with("prod 1") && !ran.err.contains("earlier version"),
-        "{}{}",
-        ran.out,
-        ran.err
+    user.variables.push(("STAGE", "prod".to_owned()));
+    assert_reports(
+        &user.run(LINE),
+        0,
+        &["the variable STAGE has changed", " 0 reused"],
     );
 }

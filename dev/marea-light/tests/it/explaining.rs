@@ -91,7 +91,7 @@ fn explain_lists_what_a_piece_has_read_and_written_and_what_has_changed() {
 }
 
 #[test]
-fn a_step_says_when_an_earlier_one_is_outdated() {
+fn a_step_is_refused_while_an_earlier_one_is_outdated() {
     for option in ["", "--no-observe"] {
         let user = User::new(PROGRAM);
         user.write("in/a", "old");
@@ -103,22 +103,28 @@ fn a_step_says_when_an_earlier_one_is_outdated() {
         user.write("in/a", "new");
         assert_reports(
             &third(),
-            0,
+            1,
             &[
                 "the run `first` is outdated, because in/a has changed",
                 "the steps up to `second`",
             ],
         );
+        for option in ["--ignore in/a", "--keep-results"] {
+            assert_eq!(
+                ok(user.run(&format!("run third --from second {option} -- cat"))),
+                "old"
+            );
+        }
         first();
         assert_reports(
             &third(),
-            0,
+            1,
             &["the run `second` is outdated, because `first` has other results now"],
         );
         user.write("in/b", "");
         assert_reports(
             &second(),
-            0,
+            1,
             &["the run `first` is outdated, because in/b is new"],
         );
     }

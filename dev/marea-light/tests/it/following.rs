@@ -370,13 +370,14 @@ fn a_file_of_a_shared_folder_stays_an_input_after_edits_during_two_starts() {
 fn a_start_says_that_a_piece_has_changed_the_input_of_a_reused_one() {
     require_linux!("observing");
     let notes = [
-        ("", "2 pieces run again, because a has changed"),
+        ("", 0, "2 pieces run again, because a has changed"),
         (
             "--no-observe",
+            1,
             "a piece has changed b, which a reused piece names",
         ),
     ];
-    for (option, note) in notes {
+    for (option, code, note) in notes {
         let user = User::new(PROGRAM);
         user.write("jobs", "sort a > b\ncat b\n");
         let run = || {
@@ -387,7 +388,7 @@ fn a_start_says_that_a_piece_has_changed_the_input_of_a_reused_one() {
         user.write("a", "old\n");
         ok(run());
         user.write("a", "new\n");
-        assert_reports(&run(), 0, &[note]);
+        assert_reports(&run(), code, &[note]);
         assert_eq!(ok(run()), "new\n");
     }
 }

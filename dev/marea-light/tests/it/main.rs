@@ -38,26 +38,22 @@ mod servers;
 mod shell;
 mod signals;
 mod sources;
+mod stale;
 mod steps;
 mod stop;
 mod tables;
 mod variables;
+mod working_folder;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_marea-light");
 
-/// Returns the number of lines on standard error, apart from the warning about outputs that end within a line, the note
-/// about a second pass, and the note of systems that observe nothing.
+/// Returns the number of lines on standard error, apart from the warning about outputs that end within a line, and the note
+/// about a second pass.
 fn count_remarks(ran: &testkit_base::user::Ran) -> usize {
-    let is_usual = |line: &str| {
-        !cfg!(target_os = "linux") && line.contains("Marea has not observed all files")
-    };
     let is_hint = |line: &str| {
         line.contains("does not end with a line break") || line.contains("a second pass")
     };
-    ran.err
-        .lines()
-        .filter(|line| !is_hint(line) && !is_usual(line))
-        .count()
+    ran.err.lines().filter(|line| !is_hint(line)).count()
 }
 
 /// Returns the output of a run of `wc`, without the spaces that it puts before its numbers on macOS.

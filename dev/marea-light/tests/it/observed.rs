@@ -363,7 +363,7 @@ fn an_edit_during_a_start_is_named_and_repeats_the_pieces_that_have_read_the_old
             .success()
     );
     let ran = run_job(&user, "--workers 1");
-    assert_reports(&ran, 0, &["settings changed while the pieces ran"]);
+    assert_reports(&ran, 1, &["settings changed while the pieces ran"]);
     assert_eq!(ok(run_job(&user, "")), "new\nnew\n");
 }
 
@@ -419,30 +419,6 @@ fn keep_results_that_stays_in_a_script_warns_at_every_start() {
 }
 
 #[test]
-fn results_that_were_not_observed_stay_reusable_and_the_changed_files_are_named() {
-    require_linux!("observing");
-    let user = create_user("cat settings");
-    user.write("settings", "old");
-    ok(run_job(&user, "--no-observe"));
-    user.write("settings", "new");
-    let later = std::time::SystemTime::now() + std::time::Duration::from_secs(1);
-    fs::File::open(user.locate("settings"))
-        .and_then(|file| file.set_modified(later))
-        .expect("touched");
-    assert_all_reused(&run_job(&user, "--no-observe"));
-    assert_reports(
-        &run_job(&user, ""),
-        0,
-        &[
-            "has not observed",
-            "have changed since: settings;",
-            "--input",
-            " 2 reused",
-        ],
-    );
-}
-
-#[test]
 fn a_piece_that_only_reads_what_several_others_write_runs_again_when_that_is_built_anew() {
     require_linux!("observing");
     let user = create_user("[ $1 = 3 ] || cp source index; cat index");
@@ -456,7 +432,7 @@ fn a_piece_that_only_reads_what_several_others_write_runs_again_when_that_is_bui
 }
 
 #[test]
-fn an_edit_of_a_file_that_several_pieces_read_and_write_gets_a_warning_at_every_start() {
+fn an_edit_of_a_file_that_several_pieces_read_and_write_fails_every_start_until_it_is_accepted() {
     require_linux!("observing");
     let user = create_user("head -n 1 notes; echo $1 >> notes");
     user.write("notes", "old\n");
@@ -470,10 +446,13 @@ fn an_edit_of_a_file_that_several_pieces_read_and_write_gets_a_warning_at_every_
     (0..2).for_each(|_| {
         assert_reports(
             &run_job(&user, ""),
-            0,
-            &["warning: notes has changed, but no piece runs again"],
+            1,
+            &["stale: notes has changed", "--again"],
         )
     });
+
+    assert_all_reused(&run_job(&user, "--keep-results"));
+    assert_all_reused(&run_job(&user, ""));
 }
 
 #[test]

@@ -131,3 +131,53 @@ fn ordinary_programs_get_no_warning_and_are_reused_until_an_edit() {
         assert_reuses_quietly();
     }
 }
+
+#[test]
+#[ignore = "long"]
+fn programs_that_check_their_caches_succeed_after_any_edit() {
+    let programs = cache_folder().join("programs/bin");
+    let pytest = programs.join("pytest").display().to_string();
+    let Some([_, go]) = find_programs_of("further.sh", [&pytest, "go"]) else {
+        return;
+    };
+    let go = go.parent().expect("in a folder").display();
+
+    let jobs = [
+        (
+            "main.go",
+            "package main\nimport \"fmt\"\nfunc main() { fmt.Println(\"old\") }\n",
+            "go run main.go",
+        ),
+        (
+            "plot.py",
+            "from matplotlib import pyplot\npyplot.title('old')\nprint(pyplot.gca().get_title())\n",
+            "python3 plot.py",
+        ),
+    ];
+    for (path, source, command) in jobs {
+        let user = User::new(PROGRAM);
+        user.write("../home/.profile", "");
+        user.write(path, source);
+        user.write("job.sh", format!("{command}\n"));
+        let run = |edit: &str| {
+            let environment = format!(
+                "export HOME=$(realpath ../home) PATH=$PATH:{go}; PATH=$0:{}:$PATH",
+                programs.display()
+            );
+            let ran = user.run_script(&format!(
+                "{environment}; {edit}; marea run r --range 1..2 -- sh job.sh"
+            ));
+            assert!(!ran.err.contains("warning"), "{command}: {}", ran.err);
+            ok(ran)
+        };
+
+        assert_eq!(run(":"), "old\nold\n");
+        for edit in [
+            &format!("sed -i s/old/new/ {path}"),
+            "echo '# edited' >> job.sh",
+            "export STAGE=other",
+        ] {
+            assert_eq!(run(edit), "new\nnew\n", "{command}: {edit}");
+        }
+    }
+}

@@ -57,7 +57,7 @@ fn an_outdated_cache_is_named_at_each_start_and_its_deletion_repeats_its_readers
         user.write("raw", "new\n");
         assert_reports(
             &run_job(&user),
-            0,
+            1,
             &[
                 "table, which is outdated, because raw has changed; delete it",
                 " 0 reused",
@@ -65,7 +65,7 @@ fn an_outdated_cache_is_named_at_each_start_and_its_deletion_repeats_its_readers
         );
         assert_reports(
             &run_job(&user),
-            0,
+            1,
             &[
                 "table, which is outdated, because raw has changed",
                 " 2 reused",
@@ -105,7 +105,7 @@ fn one_table_never_mixes_the_results_from_an_old_and_a_new_cache() {
         };
         ok(run());
         user.write("raw", "new\n");
-        starts_between.then(|| assert_reports(&run(), 0, &["is outdated, because"]));
+        starts_between.then(|| assert_reports(&run(), 1, &["is outdated, because"]));
         pieces::remove_folder(&user.locate(".cache"));
         assert_eq!(ok(run()), "new\nnew\nnew\n", "{script}");
     }
@@ -117,22 +117,24 @@ fn a_table_that_a_function_prepares_or_fills_is_named_after_a_change() {
     let sources = [
         (
             "import os, shutil\nif not os.path.exists('t'): shutil.copy('raw', 't')\nT = open('t').read()\ndef f(n): return T",
+            1,
             "read t, which is outdated",
         ),
         (
             "import sqlite3\ndef f(n):\n    db = sqlite3.connect('t', isolation_level=None)\n    db.execute('create table if not exists m (n, v)')\n    \
              found = db.execute('select v from m where n = ?', [n]).fetchone()\n    \
              if not found: db.execute('insert into m values (?, ?)', [n, open('raw').read()])\n    db.close()\n    return found",
+            0,
             "its own earlier output t;",
         ),
     ];
-    for (source, warning) in sources {
+    for (source, code, warning) in sources {
         let user = create_user("");
         user.write("f.py", source);
         let run = || user.run("run r --range 1..2 --workers 1 --call f.py:f");
         ok(run());
         user.write("raw", "new\n");
-        assert_reports(&run(), 0, &[warning]);
+        assert_reports(&run(), code, &[warning]);
     }
 }
 
@@ -177,7 +179,7 @@ fn saved_files_and_long_chains_have_origins() {
     for reader in readers {
         assert_reports(
             &read(reader),
-            0,
+            1,
             &[&format!(
                 "because raw has changed; start the run `{}`",
                 reader.1
@@ -231,36 +233,25 @@ fn a_file_carries_only_what_was_read_before_it_was_closed() {
     let scripts = [
         (
             "[ -e .cache/t ] || { mkdir .cache; cp raw .cache/t; }; cat in/$1 .cache/t",
+            0,
             " 1 reused",
         ),
         // The second file adds nothing to the cache now, but it could.
         (
             "[ -e .cache/t ] || { mkdir .cache; grep -h l raw in/$1 > .cache/t; }; cat .cache/t",
+            1,
             " 0 reused",
         ),
     ];
-    for (script, reused) in scripts {
+    for (script, code, reused) in scripts {
         let user = create_user(script);
         ["in/a", "in/b"]
             .iter()
             .for_each(|path| user.write(path, "1\n"));
         ok(run_job(&user));
         user.write("in/a", "2\n");
-        assert_reports(&run_job(&user), 0, &["because in/a has changed", reused]);
+        assert_reports(&run_job(&user), code, &["because in/a has changed", reused]);
     }
-}
-
-#[test]
-fn a_cache_of_a_tool_gets_no_warning_after_an_edit_of_the_script() {
-    require_linux!("observing");
-    let script = "[ -e ~/.cache/fonts ] || { mkdir ~/.cache; echo list > ~/.cache/fonts; }; cat ~/.cache/fonts";
-    let user = create_user(script);
-    ok(run_job(&user));
-    user.write("job.sh", format!("{script} raw"));
-    assert!(!run_job(&user).err.contains("warning"));
-    assert_quietly_reused(&run_job(&user));
-    fs::remove_file(user.locate("../home/.cache/fonts")).expect("removed");
-    assert_reports(&run_job(&user), 0, &["fonts is gone", " 0 reused"]);
 }
 
 #[test]
@@ -297,7 +288,7 @@ fn bytecode_that_python_takes_for_current_is_named() {
         .expect("restored");
     assert_reports(
         &run_job(&user),
-        0,
+        1,
         &[
             "__pycache__/helper.",
             "outdated, because helper.py has changed",
@@ -326,7 +317,7 @@ fn a_result_from_an_outdated_checkpoint_is_not_reused() {
     user.write("raw", "new\n");
     assert_reports(
         &run_job(&user),
-        0,
+        1,
         &["state.a, which is outdated, because raw has changed"],
     );
     assert_eq!(ok(run_job(&user)), "new\nnew\n");
@@ -412,7 +403,7 @@ fn a_run_names_the_earlier_run_that_has_to_make_its_input_again() {
     user.write("raw", "older\n");
     assert_reports(
         &third(),
-        0,
+        1,
         &[
             "link, which is outdated, because raw has changed; start the run `first`",
             " 1 reused",
@@ -489,7 +480,12 @@ fn runs_that_use_each_others_files_in_a_circle_end() {
     ] {
         for _ in 0..3 {
             ["one", "two"].iter().zip(texts).for_each(|(name, text)| {
-                _ = ok(user.run_shell(&format!("run {name} --once"), text))
+                let ran = user.run_shell(&format!("run {name} --once"), text);
+                assert!(
+                    ran.code == 0 || ran.err.contains("the result is stale"),
+                    "{}",
+                    ran.err
+                );
             });
         }
     }
@@ -499,7 +495,8 @@ fn runs_that_use_each_others_files_in_a_circle_end() {
 fn a_run_that_only_reads_a_file_runs_again_when_another_has_corrected_it() {
     require_linux!("observing");
     let user = create_user("");
-    ok(user.run_shell("run make --once", "cp raw text"));
+    user.write("source", "old\n");
+    ok(user.run_shell("run make --once", "cp source text"));
     for path in ["raw", "text"] {
         let check =
             || ok(user.run_shell(&format!("run check-{path} --once"), &format!("cat {path}")));
@@ -518,22 +515,25 @@ fn a_piece_that_runs_again_is_told_about_the_files_of_its_earlier_run() {
     let cases = [
         (
             "[ -e $1.out ] && exit; cp raw $1.out",
+            1,
             "read a.out, which is outdated",
         ),
         (
             "cat raw >> table.csv",
+            0,
             "appended to table.csv, which still has its earlier lines",
         ),
         (
             "grep -q old raw || [ -e $1.done ] || : > $1.done",
+            0,
             "written a.done, which it had looked for and not found",
         ),
     ];
-    for (script, note) in cases {
+    for (script, code, note) in cases {
         let user = create_user(script);
         assert!(!run_job(&user).err.contains("ran again"));
         user.write("raw", "new\n");
-        assert_reports(&run_job(&user), 0, &[note]);
+        assert_reports(&run_job(&user), code, &[note]);
     }
 }
 
@@ -554,8 +554,8 @@ fn a_table_to_which_the_pieces_have_appended_is_missed() {
     (0..2).for_each(|_| {
         assert_reports(
             &run_job(&user),
-            0,
-            &["warning: table.csv, which reused pieces", " 2 reused"],
+            1,
+            &["stale: table.csv, which reused pieces", " 2 reused"],
         )
     });
 }
@@ -568,8 +568,8 @@ fn pieces_that_have_shared_a_scratch_file_run_again() {
     let ran = user.run("run r --grid x=a,b --workers 2 -- sh job.sh {x}");
     assert_reports(
         &ran,
-        0,
-        &["warning: simultaneous pieces have overwritten and read scratch"],
+        1,
+        &["stale: simultaneous pieces have overwritten and read scratch"],
     );
     assert_eq!(ok(run_job(&user)), "a\nb\n");
 }

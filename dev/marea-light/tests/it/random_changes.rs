@@ -21,8 +21,7 @@ use crate::PROGRAM;
 /// writes an output of its own, one into a shared folder, one into `{out}`, and a log.
 const TEXT: &str = "sh work.sh {} extra/{name} settings model > res/{name}; cp res/{name} copies/; \
                     tee {out}/{name} < res/{name}; echo {} >> run.log";
-const SCRIPT: &str =
-    ". ./lib.sh; echo $1 >> started; echo $WORD; cat $1 $2 $3 $4/* 2>/dev/null; sleep 0.0$PAUSE\n";
+const SCRIPT: &str = ". ./lib.sh; echo $1 >> started; echo $WORD $STAGE; cat $1 $2 $3 $4/* 2>/dev/null; sleep 0.0$PAUSE\n";
 /// The same through programs that choose their own files: Python with its modules, and a static program.
 const OWN_FILES_TEXT: &str = "./python -S chooser.py {name}; ./static {name} {out}";
 const CHOOSER: &str = "import glob, os, sys, time
@@ -30,7 +29,7 @@ name = sys.argv[1]
 print(name, file=open('started', 'a'))
 paths = ['in/' + name, 'settings', 'words.sh', *sorted(glob.glob('model/*'))]
 paths += ['extra/' + name] * os.path.exists('extra/' + name)
-open('tmp-' + name, 'w').write(''.join(open(path).read() for path in paths))
+open('tmp-' + name, 'w').write(''.join(open(path).read() for path in paths) + os.environ.get('STAGE', ''))
 time.sleep(float('0.0' + os.environ.get('PAUSE', '')))
 os.rename('tmp-' + name, 'res/' + name)
 ";
@@ -101,12 +100,13 @@ impl Project {
         // Few values of one length, so that edits keep the size and return to earlier contents.
         let value = random.random_range(0..3);
         let may_remove = path.exists() && user.list(folder).len() > 1;
-        let action = random.random_range(0..9);
+        let action = random.random_range(0..10);
         println!("action {action} on {} with {value}", path.display());
         match action {
             0 => user.write("words.sh", format!("WORD={value}\n")),
             1 => user.write("work.sh", format!("{SCRIPT}echo {value}\n")),
             2 => user.write("settings", value.to_string()),
+            9 => user.variables = vec![("STAGE", value.to_string())],
             3 if may_remove => fs::remove_file(&path).expect("removed"),
             4 if may_remove => fs::rename(&path, user.locate(name(random))).expect("renamed"),
             5 if path.exists() => {
@@ -186,7 +186,8 @@ impl Project {
 
     /// Returns the result of `--again` in a copy of the project, so that the run keeps its own history.
     fn compute_again(&self) -> (String, BTreeMap<String, String>) {
-        let copy = User::new(PROGRAM);
+        let mut copy = User::new(PROGRAM);
+        copy.variables.clone_from(&self.user.variables);
         let copied = std::process::Command::new("cp")
             .arg("-R")
             .arg(self.user.locate("."))
@@ -199,17 +200,25 @@ impl Project {
 
 #[tokio::test]
 async fn after_any_changes_and_kills_the_result_is_that_of_again_and_the_next_start_runs_nothing() {
-    change_at_random("run r --each in", TEXT).await;
+    change_at_random("run r --each in --ignore PAUSE --ignore started", TEXT).await;
 }
 
 #[tokio::test]
 async fn the_same_holds_for_programs_that_choose_their_own_files() {
-    change_at_random("run r --each in", OWN_FILES_TEXT).await;
+    change_at_random(
+        "run r --each in --ignore PAUSE --ignore started",
+        OWN_FILES_TEXT,
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn the_same_holds_for_named_files_without_observing() {
-    change_at_random("run r --each in --no-observe", TEXT).await;
+    change_at_random(
+        "run r --each in --ignore PAUSE --ignore started --no-observe",
+        TEXT,
+    )
+    .await;
 }
 
 async fn change_at_random(line: &'static str, text: &'static str) {

@@ -1,5 +1,5 @@
 //! Changes a pipeline of several runs at random: its sources, caches, links and results, with failed attempts in between.
-//! The result is that of a fresh folder, or a warning names a file whose deletion leads there.
+//! The result is that of a fresh folder, or a step fails, and its remedy leads there.
 
 use std::{fs, os::unix::fs::symlink, process::Command};
 
@@ -37,7 +37,7 @@ const MADE: [&str; 9] = [
     ".cache", "index", "mid/a", "mid/b", "packed/a", "packed/c", "first", "total", "state.b",
 ];
 /// Number of times that the steps are started until they must have the right result.
-const MAX_PASSES: usize = 4;
+const MAX_PASSES: usize = 6;
 
 struct Pipeline {
     user: User,
@@ -157,36 +157,26 @@ impl Pipeline {
         }
     }
 
-    /// Starts the steps, and follows the warnings until the result is right.
+    /// Starts the steps, and follows the remedies until the result is right.
     fn complete(&self) {
         let expected = self.compute_fresh();
         for _ in 0..MAX_PASSES {
             let (messages, has_succeeded) = self.start();
-            let warnings: Vec<&str> = messages
-                .lines()
-                .filter(|line| line.starts_with("warning: "))
-                .collect();
-            if warnings.is_empty() {
-                assert!(has_succeeded);
+            if has_succeeded {
                 return assert_eq!(self.read_result(), expected);
             }
-            for warning in warnings {
-                let named = [".cache/table", "state.", "mid/", "index"]
-                    .into_iter()
-                    .find(|path| warning.contains(path));
-                if named.expect("the warning names a file") == ".cache/table"
-                    && warning.contains("delete")
-                {
-                    pieces::remove_folder(&self.user.locate(".cache"));
-                }
+
+            assert!(messages.contains("the result is stale"), "{messages}");
+            if messages.contains(".cache/table") && messages.contains("delete") {
+                pieces::remove_folder(&self.user.locate(".cache"));
             }
         }
-        panic!("the warnings do not end");
+        panic!("the failures do not end");
     }
 }
 
 #[test]
-fn after_any_changes_a_pipeline_has_the_result_of_a_fresh_folder_or_a_warning_leads_there() {
+fn after_any_changes_a_pipeline_has_the_result_of_a_fresh_folder_or_a_failure_leads_there() {
     require_linux!("observing");
     let chosen = std::env::var("TESTKIT_SEED")
         .ok()

@@ -1,4 +1,4 @@
-//! A changed variable repeats the pieces whose own code names it.
+//! Every variable counts, except secrets, ignored ones, and those that only describe where Marea was started.
 
 use std::{fs, path::Path};
 
@@ -20,34 +20,22 @@ fn run_with(user: &User, variables: &[(&str, &str)], line: &str, more: &[&str]) 
 fn create_project() -> User {
     let user = User::new(PROGRAM);
     user.write("job.sh", "echo ${STAGE-none}");
-    user.write("settings", "word=${STAGE-none}");
-    user.write("loads.sh", ". ./settings; echo $word");
-    user.write_program("tool", "#!/bin/sh\necho ${STAGE-none}");
-    user.write(
-        "config.py",
-        "import os\nSTAGE = os.environ.get('STAGE', 'none')",
-    );
     user.write(
         "job.py",
-        "import config\ndef work(piece):\n    return config.STAGE\nif __name__ == '__main__':\n    print(work(0))",
+        "import os\ndef work(piece):\n    return os.environ.get('ST' + 'AGE', 'none')",
     );
-    user.write("jobs/first", "echo ${STAGE-none}");
     user.write("list", "echo ${STAGE-none}\n");
     user
 }
 
 #[test]
-fn a_named_variable_repeats_pieces_when_it_is_set_changed_or_removed() {
-    let commands: [(&str, &[&str]); 9] = [
-        ("--each jobs -- sh", &[]),
+fn any_variable_repeats_pieces_and_its_earlier_value_brings_the_results_back() {
+    let commands: [(&str, &[&str]); 5] = [
         ("--range 1..1 -- sh job.sh", &[]),
-        ("--range 1..1 -- sh loads.sh", &[]),
-        ("--range 1..1 -- ./tool", &[]),
-        ("--range 1..1 -- python3 job.py", &[]),
         ("--range 1..1 --call job.py:work", &[]),
         (
-            "--range 1..1 -- python3 -c",
-            &["import os; print(os.getenv('STAGE', 'none'))"],
+            "--range 1..1 --shell",
+            &["printenv $(echo stage | tr a-z A-Z) || echo none; : {}"],
         ),
         ("--lines list --commands", &[]),
         ("--range 1..1 --join", &["sh job.sh", "--", "true"]),
@@ -56,52 +44,117 @@ fn a_named_variable_repeats_pieces_when_it_is_set_changed_or_removed() {
         for observing in ["", "--no-observe"] {
             let user = create_project();
             let line = format!("run r {observing} {options}");
-            let run = |variables| run_with(&user, variables, &line, more);
+            let check = |variables, output: &str, texts: &[&str]| {
+                let ran = run_with(&user, variables, &line, more);
+                assert_reports(&ran, 0, texts);
+                assert_eq!(ran.out.trim(), output, "{line}");
+            };
+            let changed = [
+                "1 piece runs again, because the variable STAGE has changed",
+                "--ignore STAGE",
+                " 0 reused",
+            ];
 
-            assert_eq!(ok(run(&[])), "none\n", "{line}");
-            let ran = run(&[("STAGE", "dev")]);
-            assert_reports(&ran, 0, &["again, because the variable STAGE has changed"]);
-            assert_eq!(ran.out, "dev\n", "{line}");
-
-            let ran = run(&[("STAGE", "dev"), ("OTHER", "1")]);
-            assert!(
-                ran.err.contains(" 1 reused") && !ran.err.contains("again"),
-                "{line}: {}",
-                ran.err
+            check(&[], "none", &[]);
+            check(&[("STAGE", "dev")], "dev", &changed);
+            check(&[("STAGE", "")], "", &changed);
+            check(
+                &[("STAGE", "prod"), ("TZ", "UTC")],
+                "prod",
+                &["the variables STAGE, TZ have changed"],
             );
-
-            assert_eq!(ok(run(&[("STAGE", "prod")])), "prod\n", "{line}");
-            assert_eq!(ok(run(&[("STAGE", "")])).trim(), "", "{line}");
-            assert_eq!(ok(run(&[])), "none\n", "{line}");
+            check(&[], "none", &[" 1 reused"]);
+            check(&[("STAGE", "dev")], "dev", &[" 1 reused"]);
         }
     }
 }
 
 #[test]
-fn only_the_pieces_whose_scripts_name_a_variable_run_again() {
-    require_linux!("observing");
-    let user = User::new(PROGRAM);
-    user.write("jobs/a.sh", "echo $STAGE");
-    user.write(
-        "jobs/b.sh",
-        "cat notes.txt; sh node_modules/tool/run.sh; sh env/bin/tool.sh",
-    );
-    for path in ["notes.txt", "node_modules/tool/run.sh", "env/bin/tool.sh"] {
-        user.write(path, ": $STAGE\n");
-    }
-    user.write("env/pyvenv.cfg", "");
+fn ignoring_a_variable_brings_the_results_back_also_after_an_incomplete_start() {
+    for observing in ["", "--no-observe"] {
+        let user = User::new(PROGRAM);
+        user.write("job.sh", "[ $1$NOISE != 2loud ] && echo $1");
+        let run = |noise, options| {
+            let line =
+                format!("run r --range 1..3 -j 1 --fail-fast {observing} {options} -- sh job.sh");
+            run_with(&user, &[("NOISE", noise)], &line, &[])
+        };
 
-    let run = |stage| run_with(&user, &[("STAGE", stage)], "run r --each jobs -- sh", &[]);
-    ok(run("dev"));
-    assert_reports(
-        &run("prod"),
-        0,
-        &[
-            "1 piece runs again, because the variable STAGE has changed",
-            " 1 reused",
-        ],
+        ok(run("quiet", ""));
+        assert_reports(
+            &run("loud", ""),
+            1,
+            &["3 pieces run again, because the variable NOISE"],
+        );
+        assert_reports(&run("loud", "--ignore NOISE"), 0, &[" 3 reused"]);
+        assert_reports(&run("other", "--ignore NOISE"), 0, &[" 3 reused"]);
+        assert_reports(&run("quiet", ""), 0, &[" 3 reused"]);
+        assert_reports(&run("other", ""), 0, &[" 0 reused"]);
+    }
+}
+
+#[test]
+fn another_terminal_login_kernel_or_job_repeats_nothing_but_another_part_of_an_array_does() {
+    let places = [
+        "TERM=tmux-256color TERM_PROGRAM=tmux TERM_PROGRAM_VERSION=3.3a TMUX=/tmp/t,1,0 TMUX_PANE=%1 COLUMNS=80",
+        "SSH_CLIENT=a SSH_TTY=b SSH_AUTH_SOCK=c XDG_SESSION_ID=7 DISPLAY=:1 MOTD_SHOWN=pam USER=d",
+        "JPY_PARENT_PID=7 CLICOLOR=1 PAGER=cat MPLBACKEND=module://matplotlib_inline.backend_inline",
+        "SLURM_JOB_ID=7 SLURM_JOBID=7 SLURMD_NODENAME=n2 SLURM_JOB_START_TIME=1 SLURM_CPUS_ON_NODE=4 HOSTNAME=n2",
+        "MAKELEVEL=1 MFLAGS= MAKEFLAGS= AWS_SESSION_TOKEN=new OPENAI_API_KEY=new",
+    ];
+    for observing in ["", "--no-observe"] {
+        let user = create_project();
+        let run = |variables: &str| {
+            user.run_script(&format!(
+                "{variables} marea run r --once {observing} -- sh job.sh"
+            ))
+        };
+
+        ok(run(""));
+        for variables in places {
+            assert_reports(&run(variables), 0, &[" 1 reused"]);
+        }
+        for variable in [
+            "SLURM_ARRAY_TASK_ID=2",
+            "SLURM_PROCID=1",
+            "MPLBACKEND=pdf",
+            "EOS_TOKEN=a",
+            "LC_ALL=POSIX",
+        ] {
+            assert_reports(&run(variable), 0, &[" 0 reused"]);
+        }
+    }
+}
+
+#[test]
+fn a_search_path_of_another_language_counts_only_for_unobserved_pieces() {
+    require_linux!("observing");
+    for (observing, reused) in [("", " 1 reused"), ("--no-observe", " 0 reused")] {
+        let user = create_project();
+        let line = format!("run r --once {observing} -- sh job.sh");
+
+        ok(user.run(&line));
+        assert_reports(
+            &run_with(&user, &[("NODE_PATH", "lib")], &line, &[]),
+            0,
+            &[reused],
+        );
+    }
+}
+
+#[test]
+fn a_list_that_is_still_being_read_names_the_variable_before_it_ends() {
+    let user = create_project();
+    let line = "marea run r --lines - --stream -- sh job.sh";
+    ok(user.run_script(&format!("echo a | {line}")));
+
+    let lines = "echo a; until grep -q 'the variable STAGE' ../log; do sleep 0.02; done";
+    assert_eq!(
+        ok(user.run_script(&format!(
+            ": > ../log; {{ {lines}; }} | STAGE=dev {line} 2>> ../log"
+        ))),
+        "dev\n"
     );
-    assert!(ok(run_with(&user, &[("STAGE", "prod")], "explain r", &[])).contains("$STAGE"));
 }
 
 #[test]
@@ -109,7 +162,7 @@ fn secrets_and_the_variables_of_the_shell_and_of_marea_repeat_nothing_and_no_val
     let user = User::new(PROGRAM);
     user.write(
         "job.sh",
-        ": $TOKEN $PWD $OLDPWD $SHLVL $MAREA_WORKER $MAREA_NOTE $OMP_NUM_THREADS $JOB $STAGE 'KEY_IN_THE_SCRIPT'; echo",
+        ": $TOKEN $PWD $OLDPWD $SHLVL $MAREA_WORKER $MAREA_NOTE $OMP_NUM_THREADS $JOB $STAGE; echo",
     );
     for observing in ["", "--no-observe"] {
         let run = |value, workers| {
@@ -143,37 +196,25 @@ fn secrets_and_the_variables_of_the_shell_and_of_marea_repeat_nothing_and_no_val
             &["the variable TOKEN has changed"],
         );
     }
-    for text in ["a-private-value", "KEY_IN_THE_SCRIPT"] {
-        assert!(!contains_text(&user.locate("../state"), text), "{text}");
-    }
+
+    let state = user.locate("../state");
+    assert!(!contains_bytes(&state, b"a-private-value"));
+    assert!(!contains_bytes(
+        &state,
+        &pieces::hash_value(&"a-private-value").to_be_bytes()
+    ));
 }
 
-fn contains_text(path: &Path, text: &str) -> bool {
+fn contains_bytes(path: &Path, bytes: &[u8]) -> bool {
     match fs::read_dir(path) {
         Ok(entries) => entries
             .flatten()
-            .any(|entry| contains_text(&entry.path(), text)),
-        Err(_) => String::from_utf8_lossy(&fs::read(path).expect("a file")).contains(text),
+            .any(|entry| contains_bytes(&entry.path(), bytes)),
+        Err(_) => fs::read(path)
+            .expect("a file")
+            .windows(bytes.len())
+            .any(|part| part == bytes),
     }
-}
-
-#[test]
-fn a_variable_in_an_exported_function_counts_if_the_function_is_called() {
-    let user = User::new(PROGRAM);
-    let script = r#"inner() { echo $STAGE; }; work() { inner; }; unused() { echo $OTHER; }; export -f inner work unused
-        marea run r --range 1..1 -- bash -c work"#;
-    user.write("all.sh", script);
-
-    ok(user.run_script("STAGE=dev OTHER=1 bash all.sh"));
-    assert_reports(
-        &user.run_script("STAGE=dev OTHER=2 bash all.sh"),
-        0,
-        &[" 1 reused"],
-    );
-    assert_eq!(
-        ok(user.run_script("STAGE=prod OTHER=2 bash all.sh")),
-        "prod\n"
-    );
 }
 
 #[test]
@@ -200,7 +241,7 @@ fn a_cache_that_was_made_with_another_value_is_outdated() {
     ok(run(&[]));
     let warning =
         ".cache/table, which is outdated, because the variable STAGE has changed; delete it";
-    assert_reports(&run(&[("STAGE", "prod")]), 0, &[warning]);
+    assert_reports(&run(&[("STAGE", "prod")]), 1, &[warning, "--ignore STAGE"]);
     pieces::remove_folder(&user.locate(".cache"));
     assert_eq!(ok(run(&[("STAGE", "prod")])), "prod\nprod\n");
 }
@@ -222,19 +263,22 @@ fn results_can_be_kept_and_a_later_step_may_have_other_variables() {
         let later = user.run("run later --from r -- cat");
         assert!(!later.err.contains("outdated"), "{}", later.err);
 
-        if observing.is_empty() && cfg!(target_os = "linux") {
-            let later = run_with(
-                &user,
-                &[("STAGE", "prod")],
-                "run later --from r -- cat",
-                &[],
-            );
-            assert_reports(
-                &later,
-                0,
-                &["`r` is outdated, because the variable STAGE has changed"],
-            );
-        }
+        let later = run_with(
+            &user,
+            &[("STAGE", "prod")],
+            "run later --from r -- cat",
+            &[],
+        );
+        assert_reports(
+            &later,
+            0,
+            &["since the run `r`, the variable STAGE has changed"],
+        );
+        let explained = ok(run_with(&user, &[("STAGE", "prod")], "explain r", &[]));
+        assert!(
+            explained.contains("the variable STAGE has changed"),
+            "{explained}"
+        );
 
         assert_reports(
             &run("prod", "--keep-results"),

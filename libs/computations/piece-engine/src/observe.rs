@@ -186,6 +186,11 @@ impl ObservedFiles {
         self.places.is_ignored(path)
     }
 
+    /// Returns the one form of a path: from the working folder if it is below that.
+    pub fn normalize(&self, path: &Path) -> RawText {
+        self.places.shorten(&self.places.locate(path))
+    }
+
     fn origins(&self) -> &Origins {
         self.origins
             .get_or_init(|| Origins::read(&self.folder, Arc::clone(&self.places)))

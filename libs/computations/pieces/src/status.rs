@@ -253,7 +253,7 @@ pub struct RunStatus {
     pub notes: Vec<String>,
     /// Why the run has failed or was interrupted.
     pub error: Option<String>,
-    /// True if the commands have succeeded, but a local run has failed because its result is not current.
+    /// True if a local run has failed because the results of its successful commands are not current.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stale: bool,
     /// The first 20 failed pieces.

@@ -11,12 +11,12 @@ use pieces::{
     local::RunFolder,
     observed::{Observation, SetId},
     plan::{Cause, FileView, ObservationCheck},
-    template::names::remove_dots,
+    results::{PieceState, RunData as _},
 };
 
 use super::{
     LocalPaths,
-    folder_files::{FolderEdits, FolderFiles},
+    folder_files::{FolderEdits, FolderFiles, remove_matches},
 };
 use crate::{follow::Follower, observe::ObservedFiles, sources::OwnOutputs};
 
@@ -51,18 +51,20 @@ impl<'f> StartFiles<'f> {
             .iter()
             .any(|name| std::env::var_os(name).is_some());
 
+        let exempt = paths.each.iter().chain(&paths.list).chain(&notebook);
+        let mut exempt: HashSet<PathBuf> = exempt
+            .map(|path| observed.normalize(path).as_path().to_owned())
+            .collect();
+        if std::env::current_dir().is_ok_and(|here| here == Path::new("/")) {
+            exempt.extend(["dev", "proc", "sys"].map(PathBuf::from));
+        }
+
         Self {
             named,
             observed,
             own,
             is_in_unknown_notebook: is_in_kernel && notebook.is_none(),
-            exempt: paths
-                .each
-                .iter()
-                .chain(&paths.list)
-                .chain(&notebook)
-                .map(|path| remove_dots(path))
-                .collect(),
+            exempt,
             edits: FolderEdits::default(),
             relies_on_names: no_observe.into(),
         }
@@ -88,8 +90,34 @@ impl<'f> StartFiles<'f> {
         start: Start,
     ) -> Result<()> {
         let is_exempt = |path: &Path| self.is_exempt(path);
-        let changed = known.update(self.own, &is_exempt);
-        known.add_edits(changed, idle_since, folder, start)?;
+        let mut changed = known.update(self.own, &is_exempt);
+        changed.retain(|_, change| change.time >= idle_since);
+
+        // These repeat only the pieces that name them.
+        if !changed.is_empty()
+            && let Ok(data) = folder.open_data()
+        {
+            let mut remove_seen = |record: &Record| {
+                for seen in record
+                    .seen
+                    .iter()
+                    .filter(|seen| seen.usage != Usage::Unfollowed)
+                {
+                    remove_matches(&mut changed, &self.observed.normalize(seen.path.as_path()));
+                }
+            };
+            data.joined().into_iter().for_each(&mut remove_seen);
+            for state in data.read_pieces() {
+                let PieceState { listed, record } = state?;
+                let unfinished = || Record {
+                    seen: self.read_named(&listed, &[]),
+                    ..Record::default()
+                };
+                remove_seen(&record.unwrap_or_else(unfinished));
+            }
+        }
+
+        known.add_edits(changed, start);
         self.edits = known.list_edits(&|path| path.ancestors().any(is_exempt));
         Ok(())
     }

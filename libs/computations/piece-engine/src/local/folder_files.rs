@@ -3,20 +3,13 @@
 //! A change during a start counts as the work of its pieces. A change between two starts is an *edit*, which outdates the
 //! unobserved results that began after the file was created.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs::Metadata,
-    path::Path,
-    time::UNIX_EPOCH,
-};
+use std::{collections::BTreeMap, fs::Metadata, path::Path, time::UNIX_EPOCH};
 
 use pieces::{
-    Fingerprint, RawText, Record, Result, Start, Usage,
+    Fingerprint, RawText, Record, Start,
     format::format_count,
-    local::RunFolder,
     pattern::{PathPattern, is_pattern},
     plan::{Cause, CauseKind},
-    results::RunData as _,
     template::names::remove_dots,
 };
 use serde::{Deserialize, Serialize};
@@ -42,6 +35,13 @@ struct FolderFile {
     state: Fingerprint,
 }
 
+/// A change of a known file.
+pub(super) struct FileChange {
+    created: Start,
+    /// In microseconds since 1970; the maximum for a deletion, whose time is not known.
+    pub time: u64,
+}
+
 /// What a run with unobserved pieces remembers of its working folder.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -62,13 +62,12 @@ pub(super) struct FolderEdits {
 }
 
 impl FolderFiles {
-    /// Reads the folder, without the paths that `is_exempt` accepts. Returns the known files that differ, each with the time
-    /// of its change in microseconds since 1970.
+    /// Reads the folder, without the paths that `is_exempt` accepts. Returns the known files that differ.
     pub fn update(
         &mut self,
         own: &OwnOutputs,
         is_exempt: &dyn Fn(&Path) -> bool,
-    ) -> BTreeMap<RawText, (Start, u64)> {
+    ) -> BTreeMap<RawText, FileChange> {
         let mut found = list_files(own, is_exempt);
         self.is_too_large = found.len() > MAX_FILES;
         if self.is_too_large {
@@ -82,9 +81,13 @@ impl FolderFiles {
             let known = earlier.remove(&path);
             let file = read_state(&path, &about, known.as_ref(), position < MAX_READ_FILES);
             if known.is_some_and(|known| known.state.identify() != file.state.identify()) {
+                let time = read_change_time((&about).into());
                 changed.insert(
                     path.clone(),
-                    (file.created, read_change_time((&about).into())),
+                    FileChange {
+                        created: file.created,
+                        time,
+                    },
                 );
             }
             self.files.insert(path, file);
@@ -95,31 +98,25 @@ impl FolderFiles {
                 // It is exempt only at this start.
                 self.files.insert(path, file);
             } else {
-                changed.insert(path, (file.created, u64::MAX));
+                changed.insert(
+                    path,
+                    FileChange {
+                        created: file.created,
+                        time: u64::MAX,
+                    },
+                );
             }
         }
         changed
     }
 
-    /// Notes the result of [`FolderFiles::update`] as edits, except the files that the pieces of the latest start name, and
-    /// those that changed before `idle_since`.
-    pub fn add_edits(
-        &mut self,
-        mut changed: BTreeMap<RawText, (Start, u64)>,
-        idle_since: u64,
-        folder: &RunFolder,
-        start: Start,
-    ) -> Result<()> {
-        changed.retain(|_, (_, time)| *time >= idle_since);
-        if !changed.is_empty() {
-            let mut paths = changed.keys().cloned().collect();
-            remove_named(&mut paths, folder)?;
-            self.edits.extend(paths.into_iter().map(|path| {
-                let created = changed[&path].0;
-                (path, (created, start))
-            }));
-        }
-        Ok(())
+    /// Notes changes as edits that a start has found.
+    pub fn add_edits(&mut self, changed: BTreeMap<RawText, FileChange>, start: Start) {
+        self.edits.extend(
+            changed
+                .into_iter()
+                .map(|(path, change)| (path, (change.created, start))),
+        );
     }
 
     pub fn list_edits(&self, is_exempt: &dyn Fn(&Path) -> bool) -> FolderEdits {
@@ -219,39 +216,8 @@ fn read_state(
     }
 }
 
-/// Removes the paths that the pieces of the latest start or its `--join` name. They repeat only those.
-fn remove_named(paths: &mut BTreeSet<RawText>, folder: &RunFolder) -> Result<()> {
-    let Ok(data) = folder.open_data() else {
-        return Ok(());
-    };
-
-    let remove_seen = |paths: &mut BTreeSet<RawText>, record: &Record| {
-        for seen in record
-            .seen
-            .iter()
-            .filter(|seen| seen.usage != Usage::Unfollowed)
-        {
-            remove_matches(paths, &seen.path);
-        }
-    };
-    for state in data.read_pieces() {
-        let state = state?;
-        for value in &state.listed.piece.0 {
-            paths.remove(&RawText::from(&*remove_dots(value.as_path())));
-        }
-        state
-            .record
-            .iter()
-            .for_each(|record| remove_seen(paths, record));
-    }
-    data.joined()
-        .iter()
-        .for_each(|record| remove_seen(paths, record));
-    Ok(())
-}
-
 /// Removes a file, the files in a folder, or the matches of a pattern.
-fn remove_matches(paths: &mut BTreeSet<RawText>, named: &RawText) {
+pub(super) fn remove_matches(paths: &mut BTreeMap<RawText, FileChange>, named: &RawText) {
     let pattern = if is_pattern(&named.0) {
         PathPattern::parse(&named.0, false)
     } else {
@@ -264,7 +230,7 @@ fn remove_matches(paths: &mut BTreeSet<RawText>, named: &RawText) {
         .unwrap_or_default();
     let end = RawText([beginning, &[u8::MAX]].concat());
 
-    let is_match = |path: &RawText| match &pattern {
+    let is_match = |path: &RawText, _: &mut FileChange| match &pattern {
         Some(pattern) => pattern.matches(path.as_path()),
         None => !beginning.is_empty() && path.as_path().starts_with(named.as_path()),
     };

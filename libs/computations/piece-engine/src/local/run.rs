@@ -485,7 +485,7 @@ impl LocalRun {
     }
 }
 
-/// Fails a run whose commands have succeeded, if its result is known to be stale. Further reasons become warnings.
+/// Fails a run whose result is known to be stale. Further reasons become warnings.
 fn refuse_stale(pool: &Pool<'_>, changes: &[String]) {
     let mut faults = pool.files.observed.list_faults();
     faults.extend_from_slice(changes);
@@ -493,12 +493,18 @@ fn refuse_stale(pool: &Pool<'_>, changes: &[String]) {
 
     let mut tracker = pool.tracker.lock();
     let status = &mut tracker.status;
-    if matches!(status.phase, Phase::Done | Phase::Joining)
+    if status.phase != Phase::Interrupted
         && let Some(fault) = faults.next()
     {
+        let fault = format!("the result is stale: {fault}");
         status.phase = Phase::Failed;
         status.stale = true;
-        status.error = Some(format!("the result is stale: {fault}"));
+        status.error = Some(
+            status
+                .error
+                .as_ref()
+                .map_or(fault.clone(), |error| format!("{error}, and {fault}")),
+        );
     }
     drop(tracker);
     pool.add_notes(faults.map(|fault| format!("warning: {fault}")));

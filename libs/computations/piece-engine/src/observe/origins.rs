@@ -460,12 +460,14 @@ impl Origins {
         self.places.normalize(&version.file().path) == self.places.normalize(path)
     }
 
-    /// Returns true if a piece has missed a file after this time.
-    fn is_wanted(&self, path: &RawText, since: u64) -> bool {
+    /// Returns true if a piece has missed a file after this time. A run other than that of the file's editor fails for it, and asks
+    /// again at each start until it has the file.
+    fn is_wanted(&self, path: &RawText, since: u64, editor: usize) -> bool {
         let marks = |path: &RawText| self.list_by_key(self.hash_path(Key::Wanted, path));
         [path, &locate_parent(path)]
             .into_iter()
             .flat_map(marks)
+            .filter(|mark| mark.run == editor || mark.origin.start == self.runs[mark.run].start)
             .any(|mark| mark.origin.ended > since)
     }
 }

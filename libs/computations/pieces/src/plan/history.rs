@@ -31,7 +31,7 @@ pub struct Edition {
     /// [Hash](Basis::settings) of the signature without programs and scripts.
     #[serde(skip_serializing_if = "Option::is_none")]
     settings: Option<u64>,
-    /// [Hash](Basis::variables) of the variables.
+    /// [Hash](Basis::variables) of the variables; 0 before stored format 8.
     #[serde(skip_serializing_if = "is_default")]
     variables: u64,
 }
@@ -144,10 +144,10 @@ impl History {
         })
     }
 
-    /// Returns true if the latest start of an edition had other variables.
+    /// Returns true if the latest start of an edition had other variables, as far as they are known.
     pub fn has_other_variables(&self, id: EditionId, basis: &Basis) -> bool {
         self.find(id)
-            .is_some_and(|edition| edition.variables != basis.variables)
+            .is_some_and(|edition| ![0, basis.variables].contains(&edition.variables))
     }
 
     fn find(&self, id: EditionId) -> Option<&Edition> {
@@ -262,7 +262,7 @@ impl History {
             .max();
         let used = self.editions.iter().map(|edition| edition.used).max();
         self.editions.retain(|other| {
-            (other.signature == own.signature && other.variables != 0)
+            other.signature == own.signature
                 || Some(other.used) == used
                 || (completed.is_some() && other.completed == completed)
         });

@@ -74,7 +74,7 @@ struct CarrierReader<'r> {
     /// Hashes of the paths that the piece itself has read, and of those that it has written.
     seen: HashSet<u64>,
     written: HashSet<u64>,
-    /// Hashes of the files of its last success, each with its write stamp.
+    /// Hashes of the files of its last success, each with its write stamp unless it was tainted.
     earlier_inputs: OnceCell<HashSet<u64>>,
     /// The verdicts whose paths it has inherited, with true if it has taken all. They are kept, because their addresses identify them.
     inherited: HashMap<(*const Verdict, bool), Arc<Verdict>>,
@@ -193,6 +193,10 @@ impl CarrierReader<'_> {
                 )
             });
             self.uses.wanted.push(path.clone());
+            self.uses.add(
+                carrier.order,
+                ObservedPath(path.clone(), PathState::Tainted),
+            );
         }
         if !version.is_output() || (carrier.unchanged.is_none() && !is_foreign) {
             return;
@@ -252,20 +256,20 @@ impl CarrierReader<'_> {
         let list = || {
             let mut inputs = HashSet::new();
             let mut add = |ObservedPath(path, state): &ObservedPath| {
-                inputs.extend(
-                    state
-                        .fingerprint()
-                        .map(|state| hash_quickly(&(path, state.stamp & WRITE_BITS))),
-                );
+                if *state == PathState::Tainted {
+                    inputs.insert(hash_quickly(path));
+                } else if let Some(state) = state.fingerprint() {
+                    inputs.insert(hash_quickly(&(path, state.stamp & WRITE_BITS)));
+                }
             };
             (self.execution.read_earlier)()
                 .iter()
                 .for_each(|earlier| self.files.visit_paths(earlier, |_| true, &mut add));
             inputs
         };
-        self.earlier_inputs
-            .get_or_init(list)
-            .contains(&hash_quickly(&(&version.file().path, stamp)))
+        let path = &version.file().path;
+        let inputs = self.earlier_inputs.get_or_init(list);
+        inputs.contains(&hash_quickly(&(path, stamp))) || inputs.contains(&hash_quickly(path))
     }
 
     /// Handles a file that may disappear without a repeat: a cache, or a file of an earlier execution of the piece.

@@ -59,7 +59,8 @@ impl ObservedFiles {
                 let own = versions.iter().find(|version| version.run == viewer.run);
                 // Repeating an edit would not bring the file back, but apply the edit twice.
                 let is_edit = own.is_some_and(|own| !own.file().edited.is_empty());
-                let is_wanted = || origins.is_wanted(path, own.map_or(0, |own| own.origin.ended));
+                let is_wanted =
+                    || origins.is_wanted(path, own.map_or(0, |own| own.origin.ended), later.run);
                 is_edit || (!is_wanted() && self.would_reuse(&later, viewer))
             }
             PathState::Missing | PathState::Disturbed => false,

@@ -113,7 +113,7 @@ impl ObservedFiles {
         };
         let [maker, remover] = [maker.run, removal.run].map(|run| &origins.run(run).name);
         self.add_fault("missed", path, || {
-            format!("pieces have missed {path}, which the run `{remover}` has removed; start `{maker}` again, which makes it, and then the later steps")
+            format!("pieces have missed {path}, which the run `{remover}` has removed; start `{maker}` again, which makes it, and then the later steps; if they do not need it, add --ignore {path}")
         });
         true
     }
@@ -124,8 +124,11 @@ impl ObservedFiles {
             .paths
             .iter()
             .filter(|path| path.1 == PathState::Missing && self.note_missed(&path.0));
-        uses.wanted
-            .extend(missing.map(|path| path.0.clone()).collect::<Vec<_>>());
+        for path in Vec::from_iter(missing.map(|path| path.0.clone())) {
+            uses.wanted.push(path.clone());
+            uses.add(0, ObservedPath(path, PathState::Tainted));
+        }
+
         let is_listed = |path: &&ObservedPath| matches!(path.1, PathState::Listed(_));
         let mut listed: HashSet<RawText> = uses
             .paths
@@ -140,8 +143,10 @@ impl ObservedFiles {
         let mut missed = vec![];
         let visit = |ObservedPath(path, state): &ObservedPath| {
             let folder = locate_parent(path);
-            let was_input = matches!(state, PathState::Read(_) | PathState::Replaced(_))
-                && listed.contains(&folder);
+            let was_input = matches!(
+                state,
+                PathState::Read(_) | PathState::Replaced(_) | PathState::Tainted
+            ) && listed.contains(&folder);
             if was_input
                 && !own.contains(path)
                 && !path.as_path().exists()

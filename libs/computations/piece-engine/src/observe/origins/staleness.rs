@@ -52,6 +52,10 @@ impl Staleness {
     }
 }
 
+fn is_edit(change: &Staleness) -> bool {
+    matches!(change.cause.kind, CauseKind::Changed | CauseKind::Touched)
+}
+
 /// Returns the first change that a start of a run would end, or else the first.
 pub(super) fn choose_worst<'s>(changes: impl Iterator<Item = &'s Staleness>) -> Option<Staleness> {
     changes
@@ -151,7 +155,7 @@ impl ObservedFiles {
 
         let verdicts = viewer.call(|| self.list_verdicts(&version, viewer));
         let mut changes = verdicts.iter().flat_map(|(verdict, _)| &verdict.changes);
-        changes.any(|change| unrelated.contains(&change.source))
+        changes.any(|change| is_edit(change) && unrelated.contains(&change.source))
     }
 
     /// Examines the origin of a file that a piece has read. Returns true if that file is outdated.
@@ -259,7 +263,8 @@ impl ObservedFiles {
         let mut changes = verdicts.iter().flat_map(|(verdict, _)| &verdict.changes);
         let is_gone = !path.as_path().exists();
         let change = changes.find(|change| {
-            !change.needs_deletion() && (is_gone || !unrelated.contains(&change.source))
+            !change.needs_deletion()
+                && ((is_gone && is_edit(change)) || !unrelated.contains(&change.source))
         });
         findings.extend(change.map(|change| Finding::Change(change.cause.clone())));
     }
@@ -287,29 +292,20 @@ impl ObservedFiles {
         }
         self.add_fault("outdated", path, || {
             let reason = staleness.cause.describe(false);
+            let origins = self.origins();
             let advice = match &staleness.remedy {
-                Remedy::Start(run) => {
-                    format!(
-                        "start the run `{}` again, and then the later steps",
-                        self.origins().run(*run).name
-                    )
-                }
-                Remedy::Delete(file) if file == path => {
-                    let verb = if self.origins().is_created(file) {
-                        "delete"
-                    } else {
-                        "update"
-                    };
-                    format!("{verb} it, and start again, or use --ignore {path} if it is in order")
-                }
-                Remedy::Delete(file) => {
-                    format!(
-                        "{} {file}, and start all steps again",
-                        self.origins().advise_removal(file)
-                    )
-                }
+                Remedy::Start(OWN_RUN) => "start again".to_owned(),
+                Remedy::Start(run) => format!("start the run `{}` again, and then the later steps", origins.run(*run).name),
+                Remedy::Delete(file) if file != path => format!("{} {file}, and start all steps again", origins.advise_removal(file)),
+                Remedy::Delete(file) if origins.is_created(file) => "delete it, and start again".to_owned(),
+                Remedy::Delete(_) => "update it, and start again".to_owned(),
             };
-            format!("pieces have read {path}, which is outdated, because {reason}; {advice}")
+            let other = match (&staleness.remedy, staleness.cause.kind) {
+                (Remedy::Start(run), _) if *run != OWN_RUN => "give that run --keep-results".to_owned(),
+                (_, CauseKind::Variable) => format!("add --ignore {}", staleness.cause.path),
+                _ => format!("add --ignore {path}"),
+            };
+            format!("pieces have read {path}, which is outdated, because {reason}; {advice}; if the change does not affect it, {other}")
         });
     }
 

@@ -97,7 +97,7 @@ fn rows_come_from_json_lines_and_from_free_text_between_tabs() {
 }
 
 #[test]
-fn joining_names_glued_rows_and_other_headings() {
+fn joining_names_glued_rows() {
     let user = User::new(PROGRAM);
     user.write("a.csv", "id,n\n1,2");
     user.write("b.csv", "id,n\n3,4\n");
@@ -108,8 +108,25 @@ fn joining_names_glued_rows_and_other_headings() {
     let glued = user.run("run plain --each *.csv -- cat");
     assert_reports(&glued, 0, &["does not end with a line break"]);
     assert_eq!(glued.out, "id,n\n1,2id,n\n3,4\n");
-    user.write("c.csv", "n,id\n6,5\n");
-    let differing = user.run("run r --each *.csv --output-heading -- cat");
-    assert_reports(&differing, 0, &["warning", "heading"]);
-    assert_eq!(differing.out, "id,n\n1,2\n3,4\nn,id\n6,5\n");
+}
+
+#[test]
+fn tables_with_different_headings_fail_the_run_until_one_is_corrected() {
+    let user = User::new(PROGRAM);
+    user.write("a.csv", "id,n\n1,2\n");
+    user.write("b.csv", "n,id\n4,3\n");
+    let line = "run r --each *.csv --output-heading";
+    let reason = "the pieces `a.csv` and `b.csv` printed different headings";
+    assert_reports(&user.run(&format!("{line} -- cat")), 1, &[reason]);
+    assert_eq!(user.run("result r --local").code, 1);
+    assert_reports(
+        &user.run(&format!("{line} --join cat -- cat")),
+        1,
+        &[reason, "2 reused", "--join did not run"],
+    );
+
+    user.write("b.csv", "id,n\n3,4\n");
+    let corrected = user.run(&format!("{line} -- cat"));
+    assert_reports(&corrected, 0, &["1 reused"]);
+    assert_eq!(corrected.out, "id,n\n1,2\n3,4\n");
 }

@@ -391,8 +391,8 @@ impl Tracker {
         );
     }
 
-    /// Checks the outcome when no piece runs any more. The run has failed if a piece has, or if two wrote the same file.
-    /// Otherwise it is done, or continues with `--join`.
+    /// Checks the outcome when no piece runs any more. The run has failed if a piece has, or if two wrote the same file
+    /// or different headings. Otherwise it is done, or continues with `--join`.
     pub fn end_pieces(&mut self, data: &dyn RunData, has_join: bool) -> Result<()> {
         let conflicts = if self.status.file_count > 0 {
             self.list_merged_files(data)?
@@ -407,9 +407,7 @@ impl Tracker {
         }
 
         let status = &mut self.status;
-        status
-            .notes
-            .extend(std::mem::take(&mut self.seams).list_warnings());
+        status.notes.extend(self.seams.warn_about_glued_lines());
         let skipped = if has_join {
             ", so --join did not run"
         } else {
@@ -428,6 +426,14 @@ impl Tracker {
             status.end(
                 Phase::Failed,
                 format!("{files} had a name that another piece wrote, too{skipped}; {advice}"),
+            );
+        } else if let Some([first, second]) = self.seams.find_different_headings() {
+            status.end(
+                Phase::Failed,
+                format!(
+                    "the pieces `{first}` and `{second}` printed different headings{skipped}; for one table, print the \
+                     same header row in each piece, and for other outputs, leave out --output-heading"
+                ),
             );
         } else if !status.phase.has_ended() {
             status.phase = if has_join {

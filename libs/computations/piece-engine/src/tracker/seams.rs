@@ -46,23 +46,21 @@ impl Seams {
         }
     }
 
-    pub fn list_warnings(self) -> impl Iterator<Item = String> {
-        let unended = self
-            .unended
-            .filter(|(index, _)| *index < self.last_output && !self.has_binary);
-        let glued = unended.map(|(_, label)| {
+    /// Returns a warning if an output continues the last line of another.
+    pub fn warn_about_glued_lines(&self) -> Option<String> {
+        let (index, label) = self.unended.as_ref()?;
+        (*index < self.last_output && !self.has_binary).then(|| {
             format!(
                 "warning: the output of the piece `{label}` does not end with a line break, so the next output \
                  continues its last line; print one, or for tables with a heading, add --output-heading"
             )
-        });
-        let headings = self.heading.zip(self.other_heading).map(|((_, one), other)| {
-            let [(_, first), (_, second)] = if one < other { [one, other] } else { [other, one] };
-            format!(
-                "warning: the outputs of the pieces `{first}` and `{second}` have different first lines, so the \
-                 result has each heading that differs from the one before, and is no single table"
-            )
-        });
-        glued.into_iter().chain(headings)
+        })
+    }
+
+    /// Returns the labels of two pieces whose headings differ, in their order.
+    pub fn find_different_headings(&self) -> Option<[&str; 2]> {
+        let (_, one) = self.heading.as_ref()?;
+        let other = self.other_heading.as_ref()?;
+        Some([&one.min(other).1, &one.max(other).1])
     }
 }

@@ -24,7 +24,7 @@ use tokio::{task::spawn_blocking, time::Instant};
 
 use self::{
     backlog::Backlog,
-    dispatcher::Dispatcher,
+    dispatcher::{Dispatcher, WORKER_TIMEOUT},
     lease::Lease,
     returns::HOLD_TIME,
     router::{MAX_EARLY_DEATHS, Router},
@@ -172,7 +172,9 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                 .file_records(self.collect_records().await?, &mut self.tracker)
                 .await?;
             self.check_limits();
-            let is_over = self.has_ended() || self.tracker.status.count_unfinished() == 0;
+            let is_over = self.has_ended()
+                || (self.tracker.status.count_unfinished() == 0
+                    && self.are_answers_final().await?);
             if is_over || self.saved.elapsed() > SAVE_INTERVAL {
                 backlog.save().await?;
                 // The report of `--join` stays until the state has its record.
@@ -223,6 +225,20 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             self.dispatcher.ask_for_workers().await;
             self.pause().await;
         }
+    }
+
+    /// Returns false while a process of `--persistent` may still show that its answers have shifted.
+    async fn are_answers_final(&mut self) -> Result<bool> {
+        if !self.task.spec.run.options.persistent {
+            return Ok(true);
+        }
+        if self.task.store.has_unchecked_worker(WORKER_TIMEOUT).await? {
+            return Ok(false);
+        }
+
+        // A worker may have reported a late line just before it ended.
+        self.collect_records().await?;
+        Ok(true)
     }
 
     /// Returns the steps of each returned message that may be published again.

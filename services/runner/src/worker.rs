@@ -90,6 +90,7 @@ pub async fn run(task: Task) -> Result<ExitCode> {
         stopped,
         message_time: None,
         is_idle: false,
+        has_unchecked_answers: false,
     };
     tokio::select! {
         worked = Box::pin(worker.work()) => worked?,
@@ -134,6 +135,8 @@ struct Worker<'t> {
     message_time: Option<Duration>,
     /// True if the autoscaler may end this worker.
     is_idle: bool,
+    /// True while the coordinator waits for the end of the process of `--persistent`.
+    has_unchecked_answers: bool,
 }
 
 /// Consumer of a queue, with its limit.
@@ -156,6 +159,11 @@ impl Worker<'_> {
     }
 
     async fn work(&mut self) -> Result<()> {
+        // The last container of this pod may have left its mark.
+        if self.task.spec.run.options.persistent {
+            self.task.store.mark_checked(&self.task.pod).await?;
+        }
+
         while !self.is_stopped() {
             let error = match self.connect().await {
                 Ok(queue) => self.consume(&queue).await?.err(),
@@ -167,7 +175,7 @@ impl Worker<'_> {
                 sleep(RETRY_PAUSE).await;
             }
         }
-        Ok(())
+        self.check_answers().await
     }
 
     /// Works until SIGTERM. The inner error is the loss of the connection.
@@ -176,6 +184,7 @@ impl Worker<'_> {
         while !self.is_stopped() {
             match self.receive(queue, &mut subscription).await {
                 Ok(Some(delivery)) => self.handle(delivery, queue, &mut subscription).await?,
+                Ok(None) if self.is_idle => self.check_answers().await?,
                 Ok(None) => self.store_results().await?,
                 Err(error) => return Ok(Err(error)),
             }
@@ -216,6 +225,21 @@ impl Worker<'_> {
         };
         match checked.and_then(|()| self.revoke_last_result()) {
             Ok(()) => self.outbox.flush().await,
+            Err(error) => self.give_up(error).await,
+        }
+    }
+
+    /// Stores the results, and ends the process of `--persistent`. Only its end shows that no line is left, because a
+    /// late line passes for the answer to the next piece.
+    async fn check_answers(&mut self) -> Result<()> {
+        self.store_results().await?;
+        if !std::mem::take(&mut self.has_unchecked_answers) {
+            return Ok(());
+        }
+
+        let closed = self.call_workspace(Workspace::close).await?;
+        match closed.and_then(|()| self.revoke_last_result()) {
+            Ok(()) => Ok(self.task.store.mark_checked(&self.task.pod).await?),
             Err(error) => self.give_up(error).await,
         }
     }
@@ -305,6 +329,10 @@ impl Worker<'_> {
             return Ok(());
         }
         self.outbox.hold(message.list_steps());
+        if self.task.spec.run.options.persistent && !self.has_unchecked_answers {
+            self.task.store.mark_unchecked(&self.task.pod).await?;
+            self.has_unchecked_answers = true;
+        }
         if self.run_message(message, queue, subscription).await? {
             let time = began.elapsed();
             self.message_time = Some(

@@ -1,4 +1,5 @@
-//! Small objects that steer a run: the request to stop, the leases of coordinators, and the versions of packages.
+//! Small objects that steer a run: the request to stop, the leases of coordinators, the marks of workers with unchecked
+//! answers, and the versions of packages.
 
 use std::{io, time::Duration};
 
@@ -42,6 +43,23 @@ impl RunStore {
     /// Gives up a lease.
     pub async fn release_lease(&self, id: &str) -> io::Result<()> {
         self.0.delete("leases", [id.to_owned()]).await
+    }
+
+    /// Notes that a worker's process of `--persistent` may still print a line that discredits its answers.
+    pub async fn mark_unchecked(&self, pod: &str) -> io::Result<()> {
+        self.0.put(&format!("unchecked/{pod}"), Bytes::new()).await
+    }
+
+    /// Notes that a worker has no such process.
+    pub async fn mark_checked(&self, pod: &str) -> io::Result<()> {
+        self.0.delete("unchecked", [pod.to_owned()]).await
+    }
+
+    /// Returns true if a worker with a sign of life younger than `max_age` has such a process.
+    pub async fn has_unchecked_worker(&self, max_age: Duration) -> io::Result<bool> {
+        let marks = self.0.list("unchecked").await?;
+        let workers = self.list_workers(max_age).await?;
+        Ok(marks.iter().any(|mark| workers.contains(&mark.name)))
     }
 
     /// Reads the versions that were chosen for the requirements with this hash.

@@ -9,6 +9,7 @@
 //!     inbox/<id>                records that the coordinator has not filed yet
 //!     bundles/<number>          outputs
 //!     workers/<pod>             sign of life, with the pieces that the worker holds
+//!     unchecked/<pod>           the worker's process of `--persistent` may still print a late line
 //!     live/<start>-<piece>-<n>  latest outputs of a piece, or of a batch of n, that runs or was interrupted
 //!     deaths/<mark>.<cause>     a worker was killed or evicted while it ran a step
 //!     leases/<id>               renewed by a coordinator

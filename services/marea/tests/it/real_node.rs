@@ -48,6 +48,8 @@ fn plain_commands_run_in_stock_images() {
             &installation,
         ))
         .await;
+        commands::a_late_line_of_a_persistent_command_fails_the_run(&User::new(&installation))
+            .await;
         commands::the_form_on_the_page_starts_a_run(&User::new(&installation)).await;
         commands::a_missing_program_is_reported_once(&User::new(&installation)).await;
         commands::files_of_any_size_and_name_travel_once_and_end_with_their_task(&User::new(

@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Time without a sign of life after which a worker counts as gone.
-const WORKER_TIMEOUT: Duration = HEARTBEAT_INTERVAL.saturating_mul(4);
+pub const WORKER_TIMEOUT: Duration = HEARTBEAT_INTERVAL.saturating_mul(4);
 /// Time without a report after which an empty queue is compared with the unfinished pieces.
 const QUIET_TIME: Duration = HEARTBEAT_INTERVAL.saturating_mul(2);
 /// Pause after a failed attempt to connect.

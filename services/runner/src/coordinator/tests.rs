@@ -5,14 +5,14 @@ use std::{io::Read as _, sync::Arc, time::Duration};
 
 use computation::{FileRole, UploadFile};
 use object_store::{ObjectStoreExt as _, memory::InMemory};
-use piece_store::StoreFolder;
+use piece_store::{Report, StoreFolder};
 use pieces::{ListedPiece, Phase, Piece, PieceId, Step};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use serde_json::json;
 use tokio::time::sleep;
 
 use self::simulation::{Behavior, Pod, Simulation};
-use crate::queue::Message;
+use crate::{queue::Message, task::Task};
 
 fn take_a_second(_: Step) -> Behavior {
     Behavior::Takes(Duration::from_secs(1))
@@ -404,4 +404,32 @@ async fn each_piece_of_a_batch_is_in_the_result_once_whatever_fails() {
             "seed {seed}: the batches differ from local ones"
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_line_after_the_last_answer_fails_the_run_and_no_answer_is_reused() {
+    let fields = json!({"range": "1..3", "persistent": true});
+    let mut simulation = Simulation::new(&fields, take_a_second).await;
+    let Task { store, spec, .. } = &simulation.task;
+    store.mark_unchecked("first").await.expect("stored");
+    let report_late_line = async {
+        sleep(Duration::from_mins(1)).await;
+        let report = Report {
+            start: spec.start,
+            fatal: Some("out of step".to_owned()),
+            discredits: true,
+            ..Report::default()
+        };
+        store.write_report(&report).await.expect("stored");
+    };
+    let (status, ()) = tokio::join!(simulation.complete(), report_late_line);
+    assert_eq!((status.phase, status.done), (Phase::Failed, 3));
+
+    // The mark of a lost worker holds up no run.
+    let lost = vec!["first".to_owned()];
+    store.delete_heartbeats(lost).await.expect("deleted");
+    simulation.revise(&json!({}));
+    let _pod = simulation.start_pod("other");
+    let status = simulation.lead().await;
+    assert_eq!((status.phase, status.reused), (Phase::Done, 0));
 }

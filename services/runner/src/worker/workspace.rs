@@ -217,7 +217,7 @@ impl Workspace {
             commands, worker, ..
         }) = &mut lock(&self.state).prepared
         {
-            worker.close(self.describe_work(commands))?;
+            *lock(&self.fault) = worker.close(self.describe_work(commands))?;
             worker
                 .take_remark()
                 .iter()

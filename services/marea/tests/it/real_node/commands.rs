@@ -101,6 +101,20 @@ pub async fn loaded_files_are_sent_and_followed_and_earlier_results_stay(user: &
     user.delete("follow").await;
 }
 
+pub async fn a_late_line_of_a_persistent_command_fails_the_run(user: &User<'_>) {
+    // Because of `cat`, Marea cannot see when the loop is done with a piece, and takes `more` for the second answer.
+    let text =
+        "cat | while read x; do echo out$x; [ $x != 1 ] || { sleep 1; echo more; sleep 1; }; done";
+    let words = format!("run late --image {BUSYBOX_IMAGE} --persistent --workers 1 --range");
+    let shifted = user.run(&words, &["1..2", "--shell", text]).await;
+    assert_says(&shifted.err, "is out of step");
+    assert_eq!(shifted.code, 1);
+
+    let second = user.run(&words, &["2..2", "--shell", text]).await;
+    assert_eq!(ok(second), "out2\n");
+    user.delete("late").await;
+}
+
 pub async fn the_form_on_the_page_starts_a_run(user: &User<'_>) {
     let fields = [
         ("name", "form"),

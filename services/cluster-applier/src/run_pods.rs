@@ -1,10 +1,13 @@
-//! Finds out from the pods of a computation which steps have killed their workers, and why none can start. Pure.
+//! Finds out from the pods of a computation which steps have killed their workers, which workers have the image of
+//! the run, and why none can start. Pure.
 
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use computation::{RunSpec, read_pod_spec};
-use piece_store::{Death, DeathCause, Mark, STORAGE_FULL, STORAGE_FULL_MARK};
+use piece_store::{Death, DeathCause, Mark, STORAGE_FULL, STORAGE_FULL_MARK, StartImage};
 use serde_json::Value;
 use task_model::{
     PodFailure,
@@ -38,6 +41,8 @@ pub(crate) struct PodFindings<'a> {
     /// Why the run cannot continue.
     pub obstacle: Option<String>,
     pub has_coordinator: bool,
+    /// Pods whose worker runs, each with the status of that container.
+    pub workers: Vec<(&'a Value, &'a Value)>,
 }
 
 fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
@@ -83,6 +88,9 @@ pub(crate) fn inspect_pods<'a>(spec: &RunSpec, pods: &'a [Value]) -> PodFindings
     let has_coordinator = containers("coordinator").any(|(_, container)| is_running(container));
     let mut findings = PodFindings {
         has_coordinator,
+        workers: containers("worker")
+            .filter(|(_, container)| is_running(container))
+            .collect(),
         ..PodFindings::default()
     };
 
@@ -102,13 +110,52 @@ pub(crate) fn inspect_pods<'a>(spec: &RunSpec, pods: &'a [Value]) -> PodFindings
         .flat_map(|(_, container)| list_ends(container));
     if ends.any(|end| text(end, "/message").starts_with(STORAGE_FULL_MARK)) {
         findings.obstacle = Some(STORAGE_FULL.to_owned());
-    } else if !containers("worker").any(|(_, container)| is_running(container)) {
+    } else if findings.workers.is_empty() {
         findings.obstacle = pods
             .iter()
             .find_map(|pod| find_image_obstacle(spec, pod).or_else(|| find_missing_claim(pod)));
     }
 
     findings
+}
+
+/// Admits the workers that have the image of a start, which its first worker determines. Returns the pods of the others.
+pub(crate) fn admit_workers<'a>(
+    image: &mut StartImage,
+    workers: &[(&'a Value, &Value)],
+) -> Vec<&'a Value> {
+    let mut admitted = BTreeMap::new();
+    let mut others = vec![];
+    for &(pod, container) in workers {
+        let id = text(container, "/containerID").to_owned();
+        // The runtime may put a scheme or a repository in front.
+        let digest = text(container, "/imageID").rsplit(['@', '/']).next();
+        let digest = digest.unwrap_or_default();
+        if digest.is_empty() {
+            continue;
+        }
+        if image.digest.is_empty() {
+            digest.clone_into(&mut image.digest);
+        }
+
+        // A node may report another digest of the same image, even if the pod names this one.
+        let is_pinned = find_named_digest(pod) == Some(&image.digest);
+        if digest == image.digest || (is_pinned && !image.refused.contains(&id)) {
+            admitted.insert(text(pod, "/metadata/name").to_owned(), id);
+        } else if !is_pinned {
+            image.refused.insert(id);
+            others.push(pod);
+        }
+    }
+
+    image.admitted = admitted;
+    others
+}
+
+fn find_named_digest(pod: &Value) -> Option<&str> {
+    let mut containers = list(pod, "/spec/containers").iter();
+    let worker = containers.find(|container| container["name"] == "worker")?;
+    Some(text(worker, "/image").split_once('@')?.1)
 }
 
 fn find_deaths(pod: &Value, container: &Value) -> Vec<Death> {
@@ -160,6 +207,9 @@ fn find_image_obstacle(spec: &RunSpec, pod: &Value) -> Option<String> {
             _ if !is_denied && !says(&MISSING_IMAGE) => return None,
             _ if container["name"] != "worker" => {
                 format!("the cluster cannot get the runner's image {image}; ask an administrator to check MAREA_RUNNER_IMAGE")
+            }
+            _ if find_named_digest(pod).is_some() && spec.run.find_digest().is_none() => {
+                format!("{} now stands for another image than at the start, and a node cannot get the first; give all nodes the same image, and start again", spec.run.image)
             }
             _ if !is_denied => format!("the registry has no image {image} for the cluster's nodes; check its name and tag"),
             None => format!("the registry denies the image {image}; check its name, or name a login with --pull-secret"),

@@ -101,7 +101,7 @@ impl Message {
             (Step::Piece(_), rest) => {
                 Some(decode_object::<Vec<_>>(rest).ok()?).filter(|pieces| !pieces.is_empty())?
             }
-            (Step::Packages | Step::Split | Step::Join, _) => vec![],
+            (Step::Image | Step::Packages | Step::Split | Step::Join, _) => vec![],
         };
         Some(Self {
             start,

@@ -2,7 +2,7 @@
 
 use std::{env, time::Duration};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use buckets::{Bucket, ENDPOINT_VARIABLES, REGION_VARIABLES};
 use computation::{FileUpload, RunSpec, SECRET_PREFIX, SIZE_VARIABLE, SPEC_VARIABLE};
 use object_store::{ClientOptions, aws::AmazonS3Builder};
@@ -122,10 +122,22 @@ impl Task {
     }
 
     /// Returns the number under which the versions of the packages are stored, if the computation has any.
-    pub fn identify_packages(&self, upload: &FileUpload) -> Option<u64> {
-        upload
-            .find_requirements()
-            .map(|file| hash_value(&(&file.parts, &self.spec.run.image)))
+    pub async fn identify_packages(&self, upload: &FileUpload) -> Result<Option<u64>> {
+        let Some(file) = upload.find_requirements() else {
+            return Ok(None);
+        };
+        Ok(Some(hash_value(&(&file.parts, self.read_digest().await?))))
+    }
+
+    /// Returns the digest of the image. That of a tag is known once a worker of this start is admitted.
+    pub async fn read_digest(&self) -> Result<String> {
+        if let Some(digest) = self.spec.run.find_digest() {
+            return Ok(digest.to_owned());
+        }
+        match self.store.read_image().await? {
+            Some(image) if image.start == self.spec.start => Ok(image.digest),
+            _ => bail!("the digest of the image is missing"),
+        }
     }
 
     /// Reads the list of the computation's files.

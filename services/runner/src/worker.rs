@@ -9,6 +9,8 @@ mod signs;
 mod workspace;
 
 use std::{
+    fs,
+    path::Path,
     process::ExitCode,
     sync::Arc,
     time::{Duration, Instant},
@@ -52,6 +54,8 @@ const RELEASE_TIME: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time that a running piece gets after SIGTERM, where Kueue may have preempted the worker. Pods have 30 s to end.
 const FINISH_TIME: Duration = Duration::from_secs(10);
+/// Pause between two searches for the admission of this container.
+const ADMISSION_INTERVAL: Duration = Duration::from_millis(200);
 /// Exit code after SIGTERM, as a shell reports it.
 const TERMINATED: u8 = 143;
 
@@ -73,6 +77,7 @@ pub async fn run(task: Task) -> Result<ExitCode> {
             TERMINATION_LOG.as_ref(),
         )
         .await?;
+        await_admission(&task).await?;
         anyhow::Ok((marks, Arc::new(Workspace::create(&task).await?)))
     };
     let (marks, workspace) = tokio::select! {
@@ -100,6 +105,27 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     worker.call_workspace(Workspace::close).await??;
     // After an exit code of 0, the status of an evicted pod would not name the eviction.
     Ok(ExitCode::from(TERMINATED))
+}
+
+/// Waits until `cluster-applier` has seen that this container has the image of the start.
+async fn await_admission(task: &Task) -> Result<()> {
+    if task.spec.run.find_digest().is_some() {
+        return Ok(());
+    }
+
+    // A restarted container may have another image, so the admission of the last one does not count.
+    let path = Path::new(computation::RUNNER_FOLDER).join("admitted");
+    let last = fs::read_to_string(&path).ok();
+    loop {
+        if let Some(image) = task.store.read_image().await?
+            && image.start == task.spec.start
+            && let Some(id) = image.admitted.get(&task.pod)
+            && last.as_ref() != Some(id)
+        {
+            return Ok(fs::write(path, id)?);
+        }
+        sleep(ADMISSION_INTERVAL).await;
+    }
 }
 
 async fn enforce_memory(workspace: Arc<Workspace>) {

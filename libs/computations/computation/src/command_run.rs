@@ -90,12 +90,26 @@ pub struct Installation {
 }
 
 impl CommandRun {
+    /// Returns the digest in the name of the image. Without one, only a node knows which image the name stands for.
+    pub fn find_digest(&self) -> Option<&str> {
+        Some(self.image.split_once('@')?.1)
+    }
+
+    /// Returns true if each worker asks the registry for the image. Kubernetes would use a node's older copy of a tag.
+    /// Nobody pushes a name of their own without a slash or below `localhost/`, but nodes may have loaded it.
+    pub fn asks_registry(&self) -> bool {
+        self.find_digest().is_none()
+            && self.image.contains('/')
+            && !self.image.starts_with("localhost/")
+    }
+
     /// Returns true if a start has the result of the last one whenever their fields and files are equal.
     pub fn is_repeatable(&self) -> bool {
         let has_other_input = self.options.split.is_some()
             || self.options.from.is_some()
             || self.options.each.is_some();
         !(has_other_input
+            || self.find_digest().is_none()
             || self.options.again
             || self.options.save.is_some()
             || !self.options.mount.is_empty())

@@ -3,6 +3,7 @@
 //! ```text
 //! marea-<task>/run/
 //!     state.json                editions, and the size of the latest plan
+//!     image.json                digest that the image's tag stands for, and the containers that have it
 //!     status.json               progress
 //!     pieces/<start>/<number>   1,000 pieces with their records, in order
 //!     pieces/<start>/spare-<n>  earlier results that this plan does not use
@@ -28,6 +29,7 @@ mod deaths;
 mod earlier;
 mod folder;
 mod full_storage;
+mod image;
 mod reader;
 mod run;
 mod tails;
@@ -37,6 +39,7 @@ mod uploads;
 pub use deaths::{Death, DeathCause, Mark, STORAGE_FULL_MARK};
 pub use folder::StoreFolder;
 pub use full_storage::{STORAGE_FULL, is_storage_full};
+pub use image::StartImage;
 pub use reader::RemoteData;
 pub use run::{
     CHUNK_PIECES, Heartbeat, MAX_CHUNK_NAME_BYTES, MAX_CHUNK_VALUE_BYTES, Report, RunState,

@@ -182,7 +182,7 @@ impl RunStore {
         Self(folder)
     }
 
-    async fn get_json<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
+    pub(crate) async fn get_json<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
         Ok(self
             .0
             .get(name)

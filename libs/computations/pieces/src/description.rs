@@ -133,10 +133,12 @@ pub enum Reuse {
     DespiteChanges,
 }
 
-/// One of the commands that a start runs. Stored as a number: the index of a piece, or one of the three largest.
+/// One of the commands that a start runs. Stored as a number: the index of a piece, or one of the four largest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "u32", into = "u32")]
 pub enum Step {
+    /// No command: a worker starts, so that its node reports the digest of the image.
+    Image,
     /// The first installation of the Python packages, which chooses their versions.
     Packages,
     /// The command of `--split`.
@@ -153,6 +155,7 @@ impl From<u32> for Step {
             0 => Self::Join,
             1 => Self::Split,
             2 => Self::Packages,
+            3 => Self::Image,
             _ => Self::Piece(number),
         }
     }
@@ -164,6 +167,7 @@ impl From<Step> for u32 {
             Step::Join => u32::MAX,
             Step::Split => u32::MAX - 1,
             Step::Packages => u32::MAX - 2,
+            Step::Image => u32::MAX - 3,
             Step::Piece(index) => index,
         }
     }
@@ -172,6 +176,7 @@ impl From<Step> for u32 {
 impl std::fmt::Display for Step {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
+            Self::Image => formatter.write_str("--image"),
             Self::Packages => formatter.write_str("--requirements"),
             Self::Split => formatter.write_str("--split"),
             Self::Piece(index) => write!(formatter, "piece #{index}"),

@@ -5,6 +5,8 @@ use std::{
     io::{self, Read, Write},
 };
 
+use serde::{Deserialize, Serialize};
+
 use crate::{
     JournalIndex,
     frames::FileCursor,
@@ -12,15 +14,25 @@ use crate::{
     stored::{Stored, decode_object, encode_object},
 };
 
-impl Stored for History {}
+/// What a planner needs to know about earlier starts, apart from their records.
+#[derive(Default, Serialize, Deserialize)]
+pub struct EarlierStarts {
+    /// The editions. Older clients read only these fields.
+    #[serde(flatten)]
+    pub history: History,
+    /// The last image that was named by a tag, and its digest.
+    pub image: Option<(String, String)>,
+}
+
+impl Stored for EarlierStarts {}
 
 /// Writes all that a planner needs to know about earlier starts: the history, and then a journal.
 pub fn write_earlier_starts(
-    history: &History,
+    starts: &EarlierStarts,
     journal: &File,
     output: &mut dyn Write,
 ) -> io::Result<()> {
-    let history = encode_object(history);
+    let history = encode_object(starts);
     output.write_all(&(history.len() as u32).to_le_bytes())?;
     output.write_all(&history)?;
     io::copy(
@@ -34,7 +46,7 @@ pub fn write_earlier_starts(
 }
 
 /// Reads what [`write_earlier_starts`] has written.
-pub fn read_earlier_starts(mut input: impl Read) -> io::Result<(History, JournalIndex)> {
+pub fn read_earlier_starts(mut input: impl Read) -> io::Result<(EarlierStarts, JournalIndex)> {
     let mut length = [0; 4];
     input.read_exact(&mut length)?;
     let mut history = vec![];

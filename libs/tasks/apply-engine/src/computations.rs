@@ -125,6 +125,24 @@ pub(crate) async fn replace_pod(cluster: &TaskApi, pod: &Value) -> Result<(), St
     cluster.delete_live(Kind::Pod.definition(), pod).await
 }
 
+/// See [`Session::set_worker_image`](crate::Session::set_worker_image).
+pub(crate) async fn set_worker_image(
+    cluster: &TaskApi,
+    pod: &Value,
+    image: &str,
+) -> Result<(), StepError> {
+    // A merge patch replaces the whole list.
+    let mut containers = view::list(pod, "/spec/containers").to_vec();
+    for container in &mut containers {
+        if container["name"] == "worker" {
+            container["image"] = image.into();
+        }
+    }
+
+    let patch = json!({"spec": {"containers": containers}});
+    cluster.patch_live(pod, "image", &patch).await
+}
+
 /// Deletes the rule, and then the workers. Those among `pods` are handed to the `keeper`.
 async fn delete_workers(
     cluster: &TaskApi,

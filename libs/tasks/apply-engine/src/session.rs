@@ -237,6 +237,14 @@ impl Session {
         computations::replace_pod(&self.cluster, pod).await
     }
 
+    /// Makes the kubelet restart the worker in one of these pods with another image.
+    ///
+    /// # Errors
+    /// If the API server does not answer, or refuses the change.
+    pub async fn set_worker_image(&self, pod: &Value, image: &str) -> Result<(), StepError> {
+        computations::set_worker_image(&self.cluster, pod, image).await
+    }
+
     /// Deletes the existing objects, lists again, and deletes the parents if no other object is left. Must be called
     /// until the result is [`Deletion::Done`]. `inventory` contains every revision of the task that may have been
     /// applied.

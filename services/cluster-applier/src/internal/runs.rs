@@ -18,7 +18,7 @@ use bootstrap::{
 use piece_store::{RemoteData, RunStore, STORAGE_FULL};
 use pieces::{
     IoContext as _, RunStatus,
-    earlier_starts::write_earlier_starts,
+    earlier_starts::{EarlierStarts, write_earlier_starts},
     results::{self, TableFormat, TableOrder},
 };
 use serde::Deserialize;
@@ -180,10 +180,14 @@ async fn stream_records(store: Option<RunStore>) -> Result<Response, HttpError> 
         .copy_records(state.as_ref())
         .await
         .map_err(storage_unavailable)?;
-    let history = state.map(|state| state.history).unwrap_or_default();
+    let image = store.read_image().await.map_err(storage_unavailable)?;
+    let starts = EarlierStarts {
+        history: state.map(|state| state.history).unwrap_or_default(),
+        image: image.map(|image| (image.name, image.digest)),
+    };
 
     Ok(stream("application/octet-stream", run, move |_, out| {
-        write_earlier_starts(&history, &journal, out).during("send the records")
+        write_earlier_starts(&starts, &journal, out).during("send the records")
     }))
 }
 

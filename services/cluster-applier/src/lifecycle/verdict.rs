@@ -140,8 +140,9 @@ fn judge_check(phase: &Phase, check: Check, deadline: &mut ReadyDeadline, at: &S
             (unready, Reaction::AsRequested)
         }
         (run, Verdict::Pending(_)) => {
-            observation
-                .check_by(matches!(run, RunVerdict::Starting).then(|| at.now + STOP_INTERVAL));
+            // If the storage has not answered, a new worker may be waiting for its admission.
+            let is_open = matches!(run, RunVerdict::Starting | RunVerdict::Unknown);
+            observation.check_by(is_open.then(|| at.now + STOP_INTERVAL));
             return Event::Pending(observation);
         }
     };

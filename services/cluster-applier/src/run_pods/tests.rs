@@ -126,3 +126,25 @@ fn an_image_is_given_up_only_after_a_refusal_and_while_no_worker_runs() {
         ""
     );
 }
+
+#[test]
+fn only_containers_with_the_image_of_the_first_worker_are_admitted() {
+    let mut image = StartImage::default();
+    let mut admits = |named: &str, id: &str, reported: &str| {
+        let containers = json!([{"name": "worker", "image": named}]);
+        let pod = json!({"metadata": {"name": "p"}, "spec": {"containers": containers}});
+        let container = json!({"containerID": id, "imageID": reported});
+        let others = admit_workers(&mut image, &[(&pod, &container)]);
+        (image.admitted.contains_key("p"), others.len())
+    };
+    assert_eq!(admits("fit:1", "a", ""), (false, 0));
+    assert_eq!(admits("fit:1", "a", "lab/fit@sha256:1"), (true, 0));
+    assert_eq!(admits("fit:1", "b", "docker://sha256:1"), (true, 0));
+    assert_eq!(admits("fit:1", "c", "lab/fit@sha256:2"), (false, 1));
+
+    // The pod is changed. Its next container counts, under whichever digest its node knows the image.
+    assert_eq!(admits("fit:1@sha256:1", "c", "fit@sha256:2"), (false, 0));
+    assert_eq!(admits("fit:1@sha256:1", "d", "fit@sha256:3"), (true, 0));
+    // An admission webhook has added the digest of a newer image.
+    assert_eq!(admits("fit:1@sha256:2", "e", "fit@sha256:2"), (false, 1));
+}

@@ -2,16 +2,17 @@
 
 use std::{io, time::Duration};
 
-use apply_engine::{Observation, Verdict};
+use apply_engine::{Observation, StepError, Verdict};
 use computation::{RUN_FAILED, RUN_STOPPED, RunSpec, find_run_spec};
-use piece_store::{RunStore, STORAGE_FULL, is_storage_full};
+use piece_store::{RunStore, STORAGE_FULL, StartImage, is_storage_full};
 use pieces::{Phase, STOPPED};
+use serde_json::Value;
 use task_model::{Problem, Rendered, object::JOB_DEADLINE_EXCEEDED};
 
 use crate::{
     lifecycle::RunVerdict,
     revision_applier::RevisionApplier,
-    run_pods::{PodFindings, inspect_pods},
+    run_pods::{PodFindings, admit_workers, inspect_pods},
 };
 
 /// Time limit for the requests to the storage for tasks, whose outage must not hold up the step.
@@ -108,6 +109,12 @@ async fn judge_run(
         (_, None) => {}
     }
 
+    if spec.run.find_digest().is_none()
+        && let Some(obstacle) = pin_image(task, spec, store, &findings.workers).await?
+    {
+        return Ok(RunVerdict::fail(obstacle));
+    }
+
     for death in findings.deaths {
         store.write_death(death).await?;
     }
@@ -126,4 +133,40 @@ async fn judge_run(
     } else {
         RunVerdict::Starting
     })
+}
+
+/// Admits the workers that have the image of the first one, and restarts the others with it. Returns why that is refused.
+async fn pin_image(
+    task: &RevisionApplier<'_>,
+    spec: &RunSpec,
+    store: &RunStore,
+    workers: &[(&Value, &Value)],
+) -> io::Result<Option<String>> {
+    let known = match store.read_image().await? {
+        Some(known) if known.start == spec.start => known,
+        _ => StartImage {
+            start: spec.start,
+            name: spec.run.image.clone(),
+            ..StartImage::default()
+        },
+    };
+    let mut image = known.clone();
+    let others = admit_workers(&mut image, workers);
+    if image != known {
+        store.write_image(&image).await?;
+    }
+
+    let pinned = format!("{}@{}", spec.run.image, image.digest);
+    for pod in others {
+        match task.session.set_worker_image(pod, &pinned).await {
+            Ok(()) => {}
+            Err(StepError::Failed(_)) => {
+                return Ok(Some(format!(
+                    "a worker has another image than the first, and the cluster refuses to change it; use --image {pinned}"
+                )));
+            }
+            Err(error) => return Err(io::Error::other(format!("{error:?}"))),
+        }
+    }
+    Ok(None)
 }

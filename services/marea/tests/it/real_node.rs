@@ -5,6 +5,7 @@ mod edits;
 mod full_cluster;
 mod health;
 mod heavy_work;
+mod images;
 mod kills;
 mod limits;
 mod nodes;
@@ -49,6 +50,8 @@ fn plain_commands_run_in_stock_images() {
         ))
         .await;
         commands::a_late_line_of_a_persistent_command_fails_the_run(&User::new(&installation))
+            .await;
+        images::a_push_changes_no_running_start_and_repeats_the_next(&User::new(&installation))
             .await;
         commands::the_form_on_the_page_starts_a_run(&User::new(&installation)).await;
         commands::a_missing_program_is_reported_once(&User::new(&installation)).await;

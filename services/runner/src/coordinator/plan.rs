@@ -63,6 +63,9 @@ impl<B: Broker> Coordinator<'_, B> {
             let bucket = self.task.open_bucket(&address)?;
             tokio::task::spawn_blocking(move || bucket.check_saving()).await??;
         }
+        if spec.run.find_digest().is_none() && self.run_command(Step::Image).await?.is_none() {
+            return Ok(None);
+        }
         if !self.choose_packages(&upload).await? {
             return Ok(None);
         }
@@ -78,7 +81,8 @@ impl<B: Broker> Coordinator<'_, B> {
         }
         let commands = run.check_commands(&list.kind)?;
         let files = UploadedFiles::new(&upload, PiecePathFinder::new(&run, &commands, &list.kind));
-        let basis = files.sign(&run, &commands, &list.kind, &spec.run);
+        let digest = self.task.read_digest().await?;
+        let basis = files.sign(&run, &commands, &list.kind, &spec.run, &digest);
         let journal = JournalIndex::read(store.copy_records(earlier.as_ref()).await?)?;
         let history = earlier.map(|earlier| earlier.history).unwrap_or_default();
         let mut planner = Planner::new(
@@ -182,7 +186,7 @@ impl<B: Broker> Coordinator<'_, B> {
     /// Has one worker choose the versions of the packages for all, unless an earlier start has. Returns false if the run
     /// has failed.
     async fn choose_packages(&mut self, upload: &FileUpload) -> Result<bool> {
-        let Some(key) = self.task.identify_packages(upload) else {
+        let Some(key) = self.task.identify_packages(upload).await? else {
             return Ok(true);
         };
         if self.task.store.read_pins(key).await?.is_some() {

@@ -285,6 +285,35 @@ async fn a_mistyped_command_or_list_destroys_no_result() {
     assert!(simulation.runs.lock().is_empty());
 }
 
+#[tokio::test(start_paused = true)]
+async fn results_belong_to_the_digest_of_the_image_and_not_to_its_tag() {
+    let mut simulation = Simulation::new(&json!({"range": "1..3"}), take_a_second).await;
+    let starts = [
+        (json!({"image": "lab/fit:1"}), "sha256:1", 0, None),
+        (json!({"image": "lab/fit:other"}), "sha256:1", 3, None),
+        (json!({}), "sha256:2", 0, Some("everything runs again")),
+        (
+            json!({"keep_results": true}),
+            "sha256:3",
+            3,
+            Some("although"),
+        ),
+        (json!({"keep_results": false}), "sha256:3", 3, None),
+        (json!({"image": "lab/fit@sha256:3"}), "unused", 3, None),
+    ];
+    for (fields, digest, reused, note) in starts {
+        simulation.revise(&fields);
+        simulation.set_digest(digest).await;
+        let status = simulation.complete().await;
+        assert_eq!((status.done, status.reused), (3, reused), "{fields}");
+        if let Some(note) = note {
+            let notes = status.notes.concat();
+            let reason = "the digest of the image has changed";
+            assert!(notes.contains(note) && notes.contains(reason), "{notes}");
+        }
+    }
+}
+
 /// Opens what the runner of version `2d3e3171` has stored: three files, of which the last piece has failed.
 async fn open_format1() -> Simulation {
     let store = InMemory::new();
@@ -314,10 +343,12 @@ async fn open_format1() -> Simulation {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_of_format_1_is_read_and_reused_and_adopts_the_files_that_its_script_loads() {
+async fn a_run_of_format_1_is_read_and_kept_and_adopts_the_files_that_its_script_loads() {
     let mut simulation = open_format1().await;
     assert_eq!(simulation.read_output().await, "ALPHA\nBETA\n");
     for (content, reused) in [("a", 2), ("a", 3), ("b", 0)] {
+        // Its results have no digest.
+        let keeps_results = reused == 2;
         let mut upload = simulation.task.read_upload().await.expect("stored");
         upload.files.retain(|file| file.role != FileRole::Source);
         let parts = vec![content.repeat(64)];
@@ -334,7 +365,8 @@ async fn a_run_of_format_1_is_read_and_reused_and_adopts_the_files_that_its_scri
             .announce(&upload, u64::MAX)
             .await
             .expect("stored");
-        simulation.revise(&json!({"upload": upload.id}));
+        simulation.revise(&json!({"upload": upload.id, "keep_results": keeps_results}));
+        simulation.set_digest("sha256:1").await;
         assert_eq!(simulation.complete().await.reused, reused);
         let expected = if reused > 0 {
             "ALPHA\nBETA\nin/c\n"

@@ -237,6 +237,7 @@ impl Workspace {
             })
         };
         let ran = match step {
+            Step::Image => Ok(to_outcome(Some(Record::default()))),
             Step::Packages => self.choose_packages(state).map(to_outcome),
             _ if !self.provide_packages(state)? => Ok(Outcome::Stopped),
             Step::Split => self.run_split(state).map(to_outcome),

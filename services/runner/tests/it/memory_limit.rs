@@ -53,7 +53,7 @@ async fn a_piece_that_fills_the_memory_fails_and_its_worker_survives() {
         fs::write(cgroup.join(file), value).expect("the cgroup has the controller");
     }
     let run = json!({
-        "name": "greedy", "image": "any", "range": "1..3", "memory": "128Mi", "upload": store_empty_upload(&s3).await,
+        "name": "greedy", "image": "any@sha256:1", "range": "1..3", "memory": "128Mi", "upload": store_empty_upload(&s3).await,
         "shell": "[ {} != 2 ] || tail /dev/zero",
     });
     let spec =

@@ -19,7 +19,9 @@ use computation::{
 use piece_engine::planner::{Decision, Planner};
 use pieces::{
     IoContext as _, JournalIndex, Parsed, PieceCommands, PieceKind, PieceList, RunDescription,
-    Source, earlier_starts::read_earlier_starts, plan::History,
+    Source,
+    earlier_starts::{EarlierStarts, read_earlier_starts},
+    plan::History,
 };
 use task_model::{RunName, State};
 
@@ -227,7 +229,7 @@ impl DryRun<'_> {
         global: &GlobalOptions,
         ui: &mut Ui,
     ) -> CommandResult {
-        let (history, journal) =
+        let (EarlierStarts { history, image }, journal) =
             match read_earlier(&RunName::translate(&self.description.name), global).await {
                 Ok(earlier) => earlier,
                 Err(failure) => {
@@ -252,7 +254,21 @@ impl DryRun<'_> {
             &upload,
             PiecePathFinder::new(self.description, &self.commands, &list.kind),
         );
-        let basis = files.sign(self.description, &self.commands, &list.kind, self.run);
+        let digest = match (self.run.find_digest(), &image) {
+            (Some(digest), _) => digest,
+            (None, Some((name, digest))) if *name == self.run.image => {
+                report!("assuming that {name} is still {digest}; only a start can check that");
+                digest
+            }
+            (None, _) => "unknown",
+        };
+        let basis = files.sign(
+            self.description,
+            &self.commands,
+            &list.kind,
+            self.run,
+            digest,
+        );
         let mut planner = Planner::new(
             history,
             &journal.list_editions(),
@@ -280,7 +296,7 @@ impl DryRun<'_> {
 async fn read_earlier(
     name: &str,
     global: &GlobalOptions,
-) -> Result<(History, JournalIndex), Failure> {
+) -> Result<(EarlierStarts, JournalIndex), Failure> {
     let client = create_client(global)?;
     let mut copy = tempfile::tempfile()?;
     let records = match find::find_task_by_name(&client, name).await? {
@@ -295,7 +311,7 @@ async fn read_earlier(
         }
     })?;
     let Some(records) = records else {
-        return Ok((History::default(), JournalIndex::read(copy)?));
+        return Ok((EarlierStarts::default(), JournalIndex::read(copy)?));
     };
     copy_result(records, &mut copy).await?;
     Ok(copy

@@ -242,6 +242,9 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
         pod["securityContext"]["fsGroup"] = user.into();
         pod["securityContext"]["fsGroupChangePolicy"] = "OnRootMismatch".into();
     }
+    if run.asks_registry() {
+        pod["containers"][0]["imagePullPolicy"] = "Always".into();
+    }
     if let Some(name) = &run.options.pull_secret {
         pod["imagePullSecrets"] = json!([{"name": name}]);
     }

@@ -41,16 +41,17 @@ impl<'u> UploadedFiles<'u> {
         }
     }
 
-    /// Returns what all pieces depend on.
+    /// Returns what all pieces depend on, in the image with this digest.
     pub fn sign(
         &self,
         run: &RunDescription,
         commands: &PieceCommands,
         kind: &PieceKind,
         fields: &CommandRun,
+        digest: &str,
     ) -> Basis {
         let mut signature = run.sign(commands, kind);
-        signature.add("the image", &fields.image);
+        signature.add("the digest of the image", &digest);
         if !fields.options.mount.is_empty() {
             signature.add(
                 "--mount",

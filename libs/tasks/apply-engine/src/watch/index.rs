@@ -146,6 +146,10 @@ impl HealthIndex {
             view::int(object, "/metadata/generation"),
         )
             .hash(&mut hasher);
+        // A restarted worker of a computation waits for a check, although its pod may never have looked unready.
+        for container in view::list(object, "/status/containerStatuses") {
+            container["containerID"].hash(&mut hasher);
+        }
         Some(ObjectDigest {
             uid,
             entry: (key, hasher.finish()),

@@ -126,6 +126,12 @@ impl Node {
         );
     }
 
+    /// Loads [`BUSYBOX_IMAGE`] under another name, with a variable such as `BUILD=2`.
+    pub fn load_busybox_with(&self, name: &str, variable: &str) {
+        let config = json!({"Env": ["PATH=/bin", variable]});
+        self.load_image(name, &config, &[&self.create_layer(BUSYBOX_IMAGE)]);
+    }
+
     /// Loads [`PYTHON_IMAGE`].
     pub fn load_python(&self) {
         let layer = self.create_layer(PYTHON_IMAGE);

@@ -6,7 +6,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use computation::{CommandRun, FileRole, FileUpload, RunSpec, list_seen_paths};
 use object_store::memory::InMemory;
 use parking_lot::Mutex;
-use piece_store::{Heartbeat, Report, RunStore, StoreFolder, UploadStore};
+use piece_store::{Heartbeat, Report, RunStore, StartImage, StoreFolder, UploadStore};
 use pieces::{
     BatchPlace, Ending, Extent, Record, RunStatus, Step, hash_value, results::write_output,
 };
@@ -71,7 +71,7 @@ impl Simulation {
         let upload = UploadStore::new(bucket.join("uploads"))
             .announce(&FileUpload::default(), u64::MAX)
             .await;
-        let run = json!({"name": "run", "image": "image", "command": ["echo"], "upload": upload.expect("stored").id});
+        let run = json!({"name": "run", "image": "image@sha256:1", "command": ["echo"], "upload": upload.expect("stored").id});
         let run = serde_json::from_value(run).expect("a computation");
         let mut simulation = Self::open(
             &bucket,
@@ -121,6 +121,16 @@ impl Simulation {
             self.task.spec.run.list_larger_memories(&Default::default());
         self.task.spec.start += 1;
         self.runs.lock().clear();
+    }
+
+    /// Lets the tag of the image stand for a digest, as `cluster-applier` does.
+    pub async fn set_digest(&self, digest: &str) {
+        let image = StartImage {
+            start: self.task.spec.start,
+            digest: digest.to_owned(),
+            ..StartImage::default()
+        };
+        self.task.store.write_image(&image).await.expect("stored");
     }
 
     pub async fn lead(&self) -> RunStatus {
@@ -281,6 +291,7 @@ impl Simulation {
             time_left = time_left.saturating_sub(HEARTBEAT_INTERVAL);
         }
         let output = match message.step {
+            Step::Image => String::new(),
             Step::Split => "x\ny\n".to_owned(),
             Step::Piece(_) => message
                 .pieces

@@ -28,11 +28,11 @@ impl Workspace {
 
     /// Installs the packages in the chosen versions, unless they are. Returns false if the worker has to end.
     pub(super) fn provide_packages(&self, state: &mut WorkState) -> Result<bool> {
-        let Some(key) = self
-            .task
-            .identify_packages(&self.upload)
-            .filter(|_| !state.has_packages)
-        else {
+        if state.has_packages {
+            return Ok(true);
+        }
+        let key = self.task.identify_packages(&self.upload);
+        let Some(key) = self.runtime.block_on(key)? else {
             return Ok(true);
         };
         let pins = self

@@ -44,5 +44,15 @@ pub async fn a_push_changes_no_running_start_and_repeats_the_next(user: &User<'_
         "everything runs again, because the digest of the image has changed",
     );
     assert_eq!(ok(again), "new\nnew\n");
+
+    let preview = user.run(&format!("{words} --dry-run"), &shell).await;
+    assert_says(&preview.err, "would run 0 of 2 pieces");
+    let (_, rest) = preview.err.split_once("is still ").expect("a digest");
+    let (digest, _) = rest.split_once(';').expect("its end");
+    let by_digest = words.replace("fit:1", &format!("fit@{digest}"));
+    // The second start needs no pod.
+    for _ in 0..2 {
+        assert_says(&user.run(&by_digest, &shell).await.err, "2 reused");
+    }
     user.delete("pushed").await;
 }

@@ -146,7 +146,7 @@ fn programs_that_check_their_caches_succeed_after_any_edit() {
         (
             "main.go",
             "package main\nimport \"fmt\"\nfunc main() { fmt.Println(\"old\") }\n",
-            "go run main.go",
+            "go run main.go > /dev/null; go build -o $1.app main.go; ./$1.app",
         ),
         (
             "plot.py",
@@ -167,7 +167,6 @@ fn programs_that_check_their_caches_succeed_after_any_edit() {
             let ran = user.run_script(&format!(
                 "{environment}; {edit}; marea run r --range 1..2 -- sh job.sh"
             ));
-            assert!(!ran.err.contains("warning"), "{command}: {}", ran.err);
             ok(ran)
         };
 

@@ -45,7 +45,7 @@ use self::{
     links::LinkReader,
     lookups::Lookups,
     origins::{Origins, Verdicts},
-    places::Places,
+    places::{Places, is_in_hidden_folder},
     races::Races,
     second_passes::SecondPasses,
     states::StateReader,
@@ -342,26 +342,47 @@ impl ObservedFiles {
     pub fn list_notes(&self) -> Vec<String> {
         let mut notes: Vec<String> = self.notes.lock().values().cloned().collect();
         notes.extend(self.second_passes.lock().describe());
-        notes.extend(
-            self.writes
-                .lock()
-                .describe_new_log(|path| self.is_ignored(path.as_path())),
-        );
         notes
     }
 
     /// Returns the reasons why the result is stale, each with its remedy.
     pub fn list_faults(&self) -> Vec<String> {
+        self.report_writes();
+
         let mut faults = self.faults.lock().clone();
         if let Some((fault, others)) = faults.get_mut("outdated").zip(self.list_outdated()) {
             *fault = format!("{fault}; {others}");
         }
+        faults.into_values().collect()
+    }
 
-        let changes = self
-            .writes
-            .lock()
-            .list_faults(|path| self.is_ignored(path.as_path()));
-        faults.into_values().chain(changes).collect()
+    /// Adds the faults and remarks about files that have changed after pieces had read them.
+    fn report_writes(&self) {
+        let writes = self.writes.lock();
+        for path in writes.list_changed() {
+            let describe = || {
+                format!(
+                    "{path} changed while the pieces ran; start again, which repeats those that have read it before, or add --ignore {path}"
+                )
+            };
+            // Programs keep their state there, and look at that of their other processes.
+            if self.places.is_in_temporary_folder(&path) || is_in_hidden_folder(&path) {
+                self.add_file_note("changed", &path, describe);
+            } else {
+                self.add_fault("changed", &path, describe);
+            }
+        }
+
+        for path in writes.list_edited_logs() {
+            self.add_fault("edited log", &path, || {
+                format!("{path} has changed, and several pieces read and write it; use --again, or --keep-results if their results do not depend on the change")
+            });
+        }
+        if let Some(path) = writes.find_new_log() {
+            self.add_file_note("new log", &path, || {
+                format!("several pieces read and write {path}, so it counts as a log; after you have changed it, use --again")
+            });
+        }
     }
 
     /// Notes that a file makes the result stale, unless `--ignore` matches that.

@@ -289,7 +289,7 @@ impl<'f> Recorder<'f> {
             order: 0,
             is_surveyed: false,
             caches: TraceCaches::new(&trace.files, &files.places),
-            cache_use: None,
+            is_cache_use: false,
             links: HashSet::new(),
             found: ReadUses::new(trace.blind_spot),
         }

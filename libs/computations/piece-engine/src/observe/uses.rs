@@ -20,12 +20,11 @@ use pieces::{
     observed::{Listing, ObservedPath, PathState},
 };
 
+pub(super) use self::{caches::TraceCaches, found::ReadUses};
 use self::{
-    caches::CacheUse,
     checks::TimeChecks,
     written::{has_lock_name, has_written, is_lock},
 };
-pub(super) use self::{caches::TraceCaches, found::ReadUses};
 use super::{
     ObservedFiles, hash_quickly,
     links::{Links, hash_link},
@@ -87,8 +86,8 @@ pub(super) struct UseReader<'r, 'f> {
     /// True if that use is one of very many looks at the attributes of listed files.
     pub is_surveyed: bool,
     pub caches: TraceCaches,
-    /// How the piece uses the tagged cache that the use concerns.
-    pub cache_use: Option<CacheUse>,
+    /// True if that use concerns a tagged cache.
+    pub is_cache_use: bool,
     /// The links that were added.
     pub links: HashSet<PathBuf>,
     pub found: ReadUses,
@@ -315,11 +314,10 @@ impl UseReader<'_, '_> {
         } else {
             places.classify(&used.path)
         };
-        self.cache_use = None;
-        if !is_named && matches!(class, PathClass::Plain | PathClass::Cache) {
-            self.cache_use = self.caches.classify(used, places);
-        }
-        if self.cache_use.is_some() {
+        self.is_cache_use = !is_named
+            && matches!(class, PathClass::Plain | PathClass::Cache)
+            && self.caches.is_cache_use(used, places);
+        if self.is_cache_use {
             class = PathClass::Cache;
         }
 
@@ -520,8 +518,14 @@ impl UseReader<'_, '_> {
                 return;
             }
             None if class == PathClass::Cache && now.is_none() => return,
+            None if let Some(now) = now
+                && class == PathClass::Plain
+                && self.is_confirmed(&name, stat, now) =>
+            {
+                return self.read_output(used, name, now, neighbors);
+            }
             // The next start knows whether a piece has changed it.
-            None if self.cache_use.is_some() => {
+            None if self.is_cache_use => {
                 return self.add(name, PathState::Cached(describe_stamp(stat)));
             }
             None => PathState::Disturbed,

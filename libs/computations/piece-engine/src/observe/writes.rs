@@ -289,8 +289,8 @@ impl Writes {
         memory.clone()
     }
 
-    /// Returns the changes that have made the result stale: during this start, or of a log that reused pieces have read.
-    pub fn list_faults(&self, is_ignored: impl Fn(&RawText) -> bool) -> Vec<String> {
+    /// Returns the files that have changed during this start, after a piece had read them.
+    pub fn list_changed(&self) -> Vec<RawText> {
         let is_temporary = |path: &RawText| {
             self.users
                 .get(&identify(path))
@@ -311,30 +311,26 @@ impl Writes {
             .iter()
             .filter(counts)
             .chain(self.memory.logs.keys().filter(is_outdated));
-        let changed = changed.into_iter().find(|path| !is_ignored(path)).map(|path| {
-            format!("{path} changed while the pieces ran; start again, which repeats those that have read it before, or use --ignore")
-        });
+        changed.cloned().collect()
+    }
 
-        let is_reused = |path: &RawText| {
+    /// Returns the logs that somebody else has changed since reused pieces have read them.
+    pub fn list_edited_logs(&self) -> Vec<RawText> {
+        let is_reused = |path: &&RawText| {
             self.users
                 .get(&identify(path))
                 .is_some_and(|users| users.is_used_by_reused)
         };
-        let mut edited = self.memory.edited_logs.iter();
-        let edited = edited.find(|path| is_reused(path) && !is_ignored(path)).map(|path| {
-            format!("{path} has changed, and several pieces read and write it; use --again, or --keep-results if their results do not depend on the change")
-        });
-        changed.into_iter().chain(edited).collect()
+        self.memory
+            .edited_logs
+            .iter()
+            .filter(is_reused)
+            .cloned()
+            .collect()
     }
 
-    /// Returns a remark if an input has become a log during this start.
-    pub fn describe_new_log(&self, is_ignored: impl Fn(&RawText) -> bool) -> Option<String> {
-        let path = self
-            .doubtful_log
-            .as_ref()
-            .filter(|path| !is_ignored(path))?;
-        Some(format!(
-            "several pieces read and write {path}, so it counts as a log; after you have changed it, use --again"
-        ))
+    /// Returns an input that has become a log during this start.
+    pub fn find_new_log(&self) -> Option<RawText> {
+        self.doubtful_log.clone()
     }
 }

@@ -355,9 +355,12 @@ impl CarrierReader<'_> {
     /// Returns true if a cache that was left as it is belongs to a program that keeps it current. An index does. Outside the
     /// working folder, so does one whose reader writes caches or temporary folders, or may have asked a server about it.
     fn is_kept_current(&self, carrier: &Carrier, version: &Version, changes: &[Staleness]) -> bool {
+        let keepers = &self.uses.cache_keepers;
+        // A write through memory, as to a counter, need not change the time of a file.
         let is_keeper = carrier
             .process
-            .is_some_and(|process| self.uses.cache_keepers.contains(&process));
+            .is_some_and(|process| keepers.contains(&process))
+            || (carrier.is_writable && !keepers.is_empty());
         let seems_checked =
             is_keeper || self.uses.has_connected || self.is_checked(carrier, changes);
         version.file().is_index

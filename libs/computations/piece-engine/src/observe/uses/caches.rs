@@ -31,15 +31,6 @@ static ARE_ALL_PRIVATE: LazyLock<bool> = LazyLock::new(|| {
         .any(|line| line.starts_with("Umask:") && line.ends_with("77"))
 });
 
-/// How a piece uses the cache that a path is in.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::observe) enum CacheUse {
-    /// It only reads there. The folder may hold data that the user has excluded from backups.
-    Read,
-    /// It also writes there, as a program does that keeps its cache up to date.
-    Maintained,
-}
-
 /// The caches of one trace. A piece may create a tag at any time, so nothing is remembered for later traces.
 #[derive(Default)]
 pub(in crate::observe) struct TraceCaches {
@@ -118,34 +109,36 @@ impl TraceCaches {
         top
     }
 
-    /// Returns `None` unless a use concerns a cache and counts as such.
-    pub fn classify(&mut self, used: &FileUse, places: &Places) -> Option<CacheUse> {
+    /// Returns true for a path in a cache into which the piece has written.
+    pub fn is_maintained(&self, path: &Path) -> bool {
+        self.maintained.iter().any(|top| path.starts_with(top))
+    }
+
+    /// Returns true if a use concerns a cache and counts as such.
+    pub fn is_cache_use(&mut self, used: &FileUse, places: &Places) -> bool {
         let bytes = used.path.as_os_str().as_encoded_bytes();
         if SYSTEM_FOLDERS
             .iter()
             .any(|folder| bytes.starts_with(folder))
             && places.is_foreign(&used.path)
         {
-            return None;
+            return false;
         }
 
         let is_file = used.found.is_some_and(|stat| stat.kind == FileKind::File);
         let is_folder = used.found.is_some_and(|stat| stat.kind == FileKind::Folder);
         let folder = if is_folder || used.has_any(&[Access::MakeFolder]) {
-            &used.path
+            Some(&*used.path)
         } else {
-            used.path.parent()?
+            used.path.parent()
         };
-        let top = self.find_top(folder, places)?;
+        let Some(top) = folder.and_then(|folder| self.find_top(folder, places)) else {
+            return false;
+        };
 
+        // A built program counts like any other. A folder that is only read may hold data that is excluded from backups.
         let is_written = used.has_any(&WRITES);
-        if used.has_any(&[Access::Run, Access::ProbeRun]) && !is_written {
-            // A built program counts like any other.
-            None
-        } else if self.maintained.contains(&top) {
-            Some(CacheUse::Maintained)
-        } else {
-            (is_file || is_written).then_some(CacheUse::Read)
-        }
+        let is_program = used.has_any(&[Access::Run, Access::ProbeRun]) && !is_written;
+        !is_program && (is_file || is_written || self.maintained.contains(&top))
     }
 }

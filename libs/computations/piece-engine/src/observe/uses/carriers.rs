@@ -6,7 +6,7 @@ use pieces::{
     observed::{ObservedPath, PathState},
 };
 
-use super::{CacheUse, Neighbors, UseReader, describe_stamp};
+use super::{Neighbors, UseReader, describe_stamp};
 use crate::{
     follow::fingerprint::{find_clock_tick, read_change_time, stamp_file},
     observe::{
@@ -44,7 +44,7 @@ impl UseReader<'_, '_> {
                 is_read: used.has_any(&[Access::Read, Access::Run]),
                 process: used.reader.or(used.inspector),
                 is_cache: class == PathClass::Cache,
-                is_maintained: self.cache_use == Some(CacheUse::Maintained),
+                is_maintained: self.caches.is_maintained(&used.path),
                 is_writable: used.writer.is_some(),
                 is_of_killed_start,
                 is_new,

@@ -88,7 +88,7 @@ impl UseReader<'_, '_> {
         if is_file && !is_lock {
             used.reads_earlier
                 .then(|| self.add_carrier(used, &name, class, None));
-            if self.cache_use.is_none()
+            if !self.is_cache_use
                 && (scratch != Some(Scratch::Setting) || places.is_in_working_folder(&name))
             {
                 self.add_shared_use(used, &name, after);
@@ -244,7 +244,22 @@ impl UseReader<'_, '_> {
         }
     }
 
-    fn read_output(
+    /// Returns true for an earlier output of the run that has only got a new time, as from a program that has checked it.
+    pub(super) fn is_confirmed(&self, name: &RawText, before: FileStat, now: FileStat) -> bool {
+        let Some(version) = self.files.origins().find_earlier(name, stamp_file(before)) else {
+            return false;
+        };
+        let read = || {
+            self.files
+                .states
+                .read(name.as_path(), now, None, MAX_COMPARED_BYTES)
+                .identify()
+        };
+        version.run == OWN_RUN
+            && matches!(version.file().kind, VersionKind::Output(left) if left.identify() == read())
+    }
+
+    pub(super) fn read_output(
         &mut self,
         used: &FileUse,
         name: RawText,

@@ -27,11 +27,7 @@ fn run_job(user: &User, workers: u32) -> Ran {
 #[track_caller]
 fn assert_quiet(ran: &Ran, reused: u32) {
     assert_reports(ran, 0, &[&format!(" {reused} reused")]);
-    assert!(
-        !ran.err.contains("warning") && !ran.err.contains("counts as a log"),
-        "{}",
-        ran.err
-    );
+    assert!(!ran.err.contains("warning"), "{}", ran.err);
 }
 
 #[test]

@@ -167,29 +167,12 @@ fn open_run_with_scripts() -> User {
 #[test]
 fn a_released_run_adopts_the_files_that_are_newly_followed_even_after_a_typo() {
     let user = open_run_with_scripts();
-    assert_reports(
-        &user.run(&format!("{LINE} typo")),
-        0,
-        &["because the command has changed"],
-    );
+    assert_reports(&user.run(&format!("{LINE} typo")), 0, &[" 0 reused"]);
     assert_reports(&user.run(&keep(LINE)), 0, &["2 reused"]);
     user.write("words.sh", "WORD=new\n");
     let ran = user.run(LINE);
     assert_reports(&ran, 0, &["because words.sh has changed"]);
     assert!(ran.out.starts_with("new 1"), "{}", ran.out);
-}
-
-#[test]
-fn a_released_run_is_not_reused_if_a_file_that_it_knew_has_changed() {
-    for file in ["work.sh", "model", "settings"] {
-        let user = open_run_with_scripts();
-        user.write(file, user.read(file) + "#\n");
-        assert_reports(
-            &user.run(LINE),
-            0,
-            &[&format!("{file} has changed"), "0 reused"],
-        );
-    }
 }
 
 #[test]

@@ -204,21 +204,18 @@ fn a_variable_that_the_text_reads_counts() {
 }
 
 #[test]
-fn what_cannot_be_followed_is_named_at_every_start() {
+fn a_huge_folder_is_named_at_every_start_and_a_computed_path_counts() {
     let user = User::new(PROGRAM);
     (0..20_001).for_each(|number| user.write(format!("huge/{number}"), ""));
     user.write("data/a.txt", "");
     let text = "ls huge . >/dev/null; sort \"data/$(echo a).txt\"; : {}";
     for reused in [", 0 reused", ", 2 reused"] {
-        let notes = [
-            "`huge` are ignored",
-            "more than 20,000",
-            "`.` are ignored",
-            "$(echo a).txt\"` are ignored",
-            reused,
-        ];
+        let notes = ["`huge` may go unnoticed", "more than 20,000", reused];
         assert_reports(&run_text(&user, "--no-observe", text), 0, &notes);
     }
+
+    user.write("data/a.txt", "new\n");
+    assert_eq!(ok(run_text(&user, "--no-observe", text)), "new\nnew\n");
 }
 
 #[test]

@@ -436,11 +436,7 @@ fn an_edit_of_a_file_that_several_pieces_read_and_write_fails_every_start_until_
     require_linux!("observing");
     let user = create_user("head -n 1 notes; echo $1 >> notes");
     user.write("notes", "old\n");
-    assert_reports(
-        &run_job(&user, "--workers 1"),
-        0,
-        &["several pieces read and write notes"],
-    );
+    ok(run_job(&user, "--workers 1"));
     assert_all_reused(&run_job(&user, ""));
     user.write("notes", "new\n");
     (0..2).for_each(|_| {

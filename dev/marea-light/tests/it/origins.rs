@@ -523,11 +523,6 @@ fn a_piece_that_runs_again_is_told_about_the_files_of_its_earlier_run() {
             0,
             "appended to table.csv, which still has its earlier lines",
         ),
-        (
-            "grep -q old raw || [ -e $1.done ] || : > $1.done",
-            0,
-            "written a.done, which it had looked for and not found",
-        ),
     ];
     for (script, code, note) in cases {
         let user = create_user(script);

@@ -124,13 +124,12 @@ fn a_tagged_cache_from_the_file_of_one_piece_fails_that_piece_and_its_deletion_r
     require_linux!("observing");
     for starts_between in [false, true] {
         let user = User::new(PROGRAM);
-        user.write(
-            "memo/CACHEDIR.TAG",
-            "Signature: 8a477f597d28d172789f06886806bc55\n",
-        );
+        let tag = "echo 'Signature: 8a477f597d28d172789f06886806bc55' > memo/CACHEDIR.TAG";
         user.write(
             "job.sh",
-            "[ -e memo/first ] || cp $1.txt memo/first; cat memo/first",
+            format!(
+                "[ -d memo ] || {{ mkdir memo; {tag}; cp $1.txt memo/first; }}; cat memo/first"
+            ),
         );
         user.write("a.txt", "old\n");
         ok(run_job(&user, ""));
@@ -143,7 +142,7 @@ fn a_tagged_cache_from_the_file_of_one_piece_fails_that_piece_and_its_deletion_r
                 &["memo/first, which is outdated, because a.txt has changed"],
             );
         }
-        pieces::remove_folder(&user.locate("memo/first"));
+        pieces::remove_folder(&user.locate("memo"));
         assert_eq!(ok(run_job(&user, "")), "new\nnew\n");
     }
 }

@@ -260,8 +260,7 @@ fn results_can_be_kept_and_a_later_step_may_have_other_variables() {
         };
         ok(run("dev", ""));
 
-        let later = user.run("run later --from r -- cat");
-        assert!(!later.err.contains("outdated"), "{}", later.err);
+        ok(user.run("run later --from r -- cat"));
 
         let later = run_with(
             &user,
@@ -271,8 +270,8 @@ fn results_can_be_kept_and_a_later_step_may_have_other_variables() {
         );
         assert_reports(
             &later,
-            0,
-            &["since the run `r`, the variable STAGE has changed"],
+            1,
+            &["`r` is outdated, because the variable STAGE has changed"],
         );
         let explained = ok(run_with(&user, &[("STAGE", "prod")], "explain r", &[]));
         assert!(

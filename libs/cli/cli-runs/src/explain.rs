@@ -4,7 +4,6 @@ use cli_base::{
     CommandResult,
     failure::Failure,
     options::OutputFormat,
-    report,
     ui::{Ui, escape_controls},
 };
 use piece_engine::{
@@ -155,13 +154,6 @@ pub(crate) fn refuse_outdated(
     let mut outdated = None;
     for _ in 0..MAX_STEPS {
         let inspector = RunInspector::open(&step.1, own.clone(), ignored)?;
-        if let Some(change) = inspector.find_other_variables()? {
-            report!(
-                "warning: --from: since the run `{}`, {change}; unless the steps differ on purpose, repeat its command",
-                step.0
-            );
-        }
-
         let earlier = inspector
             .find_earlier_run()
             .and_then(|name| Some((name.to_owned(), find_local_run(name).ok()?)));
@@ -175,7 +167,7 @@ pub(crate) fn refuse_outdated(
             .map(|(name, _)| format!("`{name}` has other results now"));
         // The first step of the chain is the one to repeat first.
         outdated = behind
-            .or(inspector.find_change()?)
+            .or(inspector.find_change()?.map(|cause| cause.describe(false)))
             .map(|change| (step.0.clone(), change))
             .or(outdated);
         let Some(earlier) = earlier.filter(|(_, earlier)| earlier.open_data().is_ok()) else {
@@ -197,6 +189,6 @@ pub(crate) fn refuse_outdated(
         escape_controls(&change)
     );
     Err(Failure::failed(message).hint(format_args!(
-        "repeat its command{later}, which `{{marea}} status {step}` shows; to use its results as they are, add --ignore with the file, or --keep-results"
+        "repeat its command{later}, which `{{marea}} status {step}` shows; to use its results as they are, add --ignore with that name, or --keep-results"
     )))
 }

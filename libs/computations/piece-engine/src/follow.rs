@@ -93,32 +93,21 @@ impl<'f> Follower<'f> {
         own: &'f OwnOutputs,
     ) -> Self {
         let finder = CodeFinder::new(description.list_followed_variables(), true);
-        let mut follower = Self {
+        let names = commands
+            .shared()
+            .map(|template| finder.list_names(template));
+        Self {
             description,
             commands,
             kind,
-            names: Names::default(),
+            names: names.unwrap_or_default(),
             reader: PathReader::new(own),
             finder,
             code: vec![],
             versions: HashMap::new(),
             inputs: HashSet::new(),
             lost_outputs: HashMap::new(),
-        };
-        follower.names = commands
-            .shared()
-            .map(|template| follower.list_names(template))
-            .unwrap_or_default();
-        follower
-    }
-
-    fn list_names(&self, template: &Template) -> Names {
-        let names = self.finder.list_names(template);
-        names.unknown.iter().for_each(|name| {
-            self.reader
-                .note_unfollowed(&name.source, "only the shell knows its value")
-        });
-        names
+        }
     }
 
     /// Reads what all pieces depend on, and brings `shared` up to date.
@@ -127,12 +116,8 @@ impl<'f> Follower<'f> {
         inputs: &[InputFiles],
         history: &History,
         shared: &mut SharedFiles,
-    ) -> Result<Basis> {
+    ) -> Basis {
         let mut signature = self.description.sign(self.commands, &self.kind);
-        let format1 = history
-            .find_format1()
-            .map(|stored| format1::sign(signature.clone(), inputs, stored))
-            .transpose()?;
         let known = std::mem::take(&mut shared.states);
         let mut add =
             |signature: &mut Signature,
@@ -160,12 +145,11 @@ impl<'f> Follower<'f> {
             self.code.push((file, state));
         }
         self.read_folders(shared);
-        Ok(Basis {
+        Basis {
             signature,
-            format1,
             settings,
             variables: 0,
-        })
+        }
     }
 
     fn list_shared_code(&self, history: &History) -> Vec<CodeFile> {
@@ -195,24 +179,20 @@ impl<'f> Follower<'f> {
             .filter(|name| name.is_shared() && matches!(name.kind, NameKind::Data(_)))
     }
 
-    fn list_shared_paths(&self) -> impl Iterator<Item = (&Name, RawText)> {
+    fn list_shared_paths(&self) -> impl Iterator<Item = RawText> {
         let read = self
             .list_shared_data()
             .filter(|name| name.kind == NameKind::Data(Usage::Read));
-        read.map(|name| (name, name.fill_path(&[]).as_path().into()))
+        read.map(|name| name.fill_path(&[]).as_path().into())
     }
 
     fn read_folders(&mut self, shared: &mut SharedFiles) {
-        let paths: Vec<(bool, RawText)> = self
-            .list_shared_paths()
-            .map(|(name, path)| (name.may_be_text, path))
-            .collect();
-        for (may_be_text, path) in paths {
+        for path in Vec::from_iter(self.list_shared_paths()) {
             if !path.as_path().is_dir() && !shared.folders.contains_key(&path) {
                 continue;
             }
             let listing = shared.folders.entry(path.clone()).or_default();
-            if let Some(files) = self.reader.list_folder(path.as_path(), may_be_text) {
+            if let Some(files) = self.reader.list_folder(path.as_path()) {
                 self.lost_outputs
                     .extend(listing.compare(path.as_path(), &files));
             }
@@ -228,19 +208,9 @@ impl<'f> Follower<'f> {
         start: Start,
     ) -> Result<Vec<String>> {
         let mut notes = vec![];
-        for (name, path) in self
-            .list_shared_paths()
-            .filter(|(_, path)| path.as_path().is_dir())
-        {
-            let Some(files) = self.reader.list_folder(path.as_path(), name.may_be_text) else {
-                continue;
-            };
-            let changed = shared.folders.entry(path.clone()).or_default().settle(
-                path.as_path(),
-                &files,
-                data,
-                start,
-            )?;
+        for (path, files) in self.list_shared_folders() {
+            let listing = shared.folders.entry(path.clone()).or_default();
+            let changed = listing.settle(path.as_path(), &files, data, start)?;
             notes.extend(changed.map(|file| {
                 format!("{file} changed while the pieces ran, so the same command runs them again")
             }));
@@ -250,19 +220,16 @@ impl<'f> Follower<'f> {
 
     /// Notes the files that `--join` has written into shared folders since it began.
     pub fn settle_join(&self, shared: &mut SharedFiles, began: u64) {
-        for (name, path) in self
-            .list_shared_paths()
-            .filter(|(_, path)| path.as_path().is_dir())
-        {
-            let Some(files) = self.reader.list_folder(path.as_path(), name.may_be_text) else {
-                continue;
-            };
-            shared.folders.entry(path.clone()).or_default().settle_join(
-                path.as_path(),
-                &files,
-                began,
-            );
+        for (path, files) in self.list_shared_folders() {
+            let listing = shared.folders.entry(path.clone()).or_default();
+            listing.settle_join(path.as_path(), &files, began);
         }
+    }
+
+    fn list_shared_folders(&self) -> impl Iterator<Item = (RawText, Vec<PathBuf>)> {
+        self.list_shared_paths()
+            .filter(|path| path.as_path().is_dir())
+            .filter_map(|path| Some((path.clone(), self.reader.list_folder(path.as_path())?)))
     }
 
     /// Returns the code in the signature that has changed since the start.
@@ -277,12 +244,8 @@ impl<'f> Follower<'f> {
             .map(|(file, _)| &file.name)
     }
 
-    /// Returns remarks about what cannot be followed.
+    /// Returns remarks about the folders and patterns that cannot be followed.
     pub fn list_notes(&self) -> Vec<String> {
-        self.finder
-            .take_unfollowed()
-            .iter()
-            .for_each(|(name, reason)| self.reader.note_unfollowed(name, reason));
         self.reader.list_notes()
     }
 
@@ -301,7 +264,7 @@ impl<'f> Follower<'f> {
         let (names, has_values) = match self.commands {
             PieceCommands::Same(_) => (&self.names, true),
             PieceCommands::Listed => {
-                own_names = self.list_names(&template);
+                own_names = self.finder.list_names(&template);
                 (&own_names, false)
             }
         };
@@ -350,7 +313,7 @@ impl<'f> Follower<'f> {
     /// Returns the paths and the code that the command of `--join` names.
     pub fn read_join_paths(&self, template: &Template, earlier: &[SeenPath]) -> Vec<SeenPath> {
         let sights = self.list_sights(
-            &self.list_names(template),
+            &self.finder.list_names(template),
             &template.list_values(0, Piece::NONE),
             false,
         );

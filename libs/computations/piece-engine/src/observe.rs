@@ -378,11 +378,6 @@ impl ObservedFiles {
                 format!("{path} has changed, and several pieces read and write it; use --again, or --keep-results if their results do not depend on the change")
             });
         }
-        if let Some(path) = writes.find_new_log() {
-            self.add_file_note("new log", &path, || {
-                format!("several pieces read and write {path}, so it counts as a log; after you have changed it, use --again")
-            });
-        }
     }
 
     /// Notes that a file makes the result stale, unless `--ignore` matches that.

@@ -99,6 +99,12 @@ impl Planner {
         let other = other.and_then(|other| Some((other.id, other.explain_change(basis)?)));
         let donor = other.as_ref().map(|(id, _)| *id);
         let has_own_results = matching.is_some_and(|id| with_results.contains(&id));
+        let remedy = if history.lacks_variables(basis) {
+            "; --keep-results keeps the results"
+        } else {
+            ""
+        };
+
         let (chosen, opening) = match (reuse, matching, other, latest) {
             (_, _, _, None) => (None, None),
             (Reuse::Nothing, ..) => (
@@ -123,10 +129,10 @@ impl Planner {
                         .to_owned(),
                 ),
             ),
-            (_, Some(id), _, Some((latest, _))) if id == latest => (Some(id), None),
+            (_, Some(id), _, Some((_, None))) => (Some(id), None),
             (_, _, _, Some((_, change))) => (
                 None,
-                change.map(|change| format!("everything runs again, because {change}")),
+                change.map(|change| format!("everything runs again, because {change}{remedy}")),
             ),
         };
 

@@ -457,19 +457,6 @@ impl RunDescription {
             _ if kind.list_columns().is_empty() => {}
             _ => signature.add("the list of columns", &kind.list_columns()),
         }
-        // Results of format 1 come from another reading of such commands.
-        if commands
-            .shared()
-            .is_some_and(|template| template.bash_syntax().is_some())
-        {
-            signature.add("the use of bash", &());
-        }
-        if commands.shared().is_some_and(Template::uses_path_parts) {
-            signature.add("the meaning of {.} and {/}", &());
-        }
-        if commands.shared().is_some_and(Template::names_inner_shell) {
-            signature.add("the first piece of each batch for `sh -c`", &());
-        }
         signature
     }
 }

@@ -310,7 +310,7 @@ pub struct RunOptions {
     #[arg(long, help_heading = FAILURES)]
     #[serde(default)]
     pub again: bool,
-    /// Keep the earlier results although the command or a file of all pieces has changed, such as a comment in a script.
+    /// Keep the earlier results although the command, a variable or a file of all pieces has changed, such as a comment in a script.
     /// They also count at later starts.
     #[arg(long, conflicts_with = "again", help_heading = FAILURES)]
     #[serde(default, skip_serializing_if = "is_default")]
@@ -328,7 +328,7 @@ pub struct RunOptions {
     #[serde(default, skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>, example = json!(["results/*.csv"])))]
     pub collect: Vec<Parsed<CollectPattern>>,
-    /// Do not observe which files the pieces use; follow only those that the command names.
+    /// Do not observe which files the pieces use. Any edit in the working folder then repeats them.
     #[arg(long, conflicts_with = "pipefail", help_heading = FAILURES)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub no_observe: bool,

@@ -24,8 +24,6 @@ use crate::{
 pub struct Basis {
     /// The signature.
     pub signature: Signature,
-    /// The signature as format 1 would have computed it, if the history has such an edition.
-    pub format1: Option<Signature>,
     /// Hash of the signature without programs and scripts. An observed result lists those that it has used, so it counts in
     /// every edition with the same settings. `None` on a cluster.
     pub settings: Option<u64>,

@@ -22,19 +22,13 @@ impl Signature {
     }
 
     /// Returns the names of the parts.
-    pub fn list_names(&self) -> impl Iterator<Item = &str> {
+    fn list_names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
 
     /// Returns true if a part is the same in both, or missing in both.
     pub fn has_same_part(&self, other: &Self, name: &str) -> bool {
         self.0.get(name) == other.0.get(name)
-    }
-
-    /// Takes over a part of another signature.
-    pub fn copy_part(&mut self, other: &Self, name: &str) {
-        self.0
-            .extend(other.0.get(name).map(|hash| (name.to_owned(), *hash)));
     }
 
     /// Says what differs from an earlier signature, as in `fit.py has changed`; `None` if all parts are equal.

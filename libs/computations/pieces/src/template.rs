@@ -343,14 +343,6 @@ impl Template {
         self.uses(Placeholder::Index)
     }
 
-    /// Returns true if the command contains a placeholder of GNU parallel, such as `{.}`.
-    pub(crate) fn uses_path_parts(&self) -> bool {
-        self.parsed
-            .slots
-            .iter()
-            .any(|slot| matches!(slot.placeholder, Placeholder::Parallel(_)))
-    }
-
     /// Returns true if a shell runs the command.
     pub fn is_shell(&self) -> bool {
         self.is_shell

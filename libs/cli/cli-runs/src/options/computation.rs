@@ -197,10 +197,10 @@ pub struct PieceOptions {
     /// On this computer, pieces also start while --lines - is still reading.
     #[arg(long, conflicts_with_all = ["join", "detach"], help_heading = RESULT)]
     pub stream: bool,
-    /// Do not run pieces again when these files change; may be repeated.
+    /// Do not run pieces again when these files or variables change; may be repeated.
     ///
-    /// A pattern without a slash, such as '*.log', matches a name in any folder. A folder includes everything in it. Only on
-    /// this computer.
+    /// A pattern without a slash, such as '*.log', matches a name in any folder. A folder includes everything in it. A
+    /// variable is given by its name, or by a pattern such as 'CI_*'. Only on this computer.
     #[arg(long, value_name = "PATTERN", value_parser = OsStringValueParser::new().try_map(parse_ignored), help_heading = FAILURES)]
     pub ignore: Vec<RawText>,
     /// Return when the task is accepted, without waiting.

@@ -16,11 +16,6 @@ pub struct UploadedFiles<'u> {
     pieces: PieceFiles,
 }
 
-/// Returns the hash that format 1 has of a file.
-fn stamp_format1(file: &UploadFile) -> u64 {
-    hash_value(&(&file.parts, file.executable))
-}
-
 /// Returns the first folder of a file's path. An input may have thousands of files, which share one name.
 fn name_group(file: &UploadFile) -> String {
     let group: std::path::PathBuf = file
@@ -65,17 +60,14 @@ impl<'u> UploadedFiles<'u> {
             .find_requirements()
             .iter()
             .for_each(|file| signature.add(PACKAGES_PART, &file.parts));
-        let mut format1 = signature.clone();
         for file in self.upload.select(FileRole::Input) {
             signature.add(&name_group(file), &(&file.path, &file.parts));
-            format1.add(&name_group(file), &(&file.path, stamp_format1(file)));
         }
         for file in self.upload.select(FileRole::Source) {
             signature.add(&file.path.to_string(), &file.parts);
         }
         Basis {
             signature,
-            format1: Some(format1),
             settings: None,
             variables: 0,
         }
@@ -98,6 +90,8 @@ impl FileView for UploadedFiles<'_> {
     }
 
     fn stamp_format1(&self, listed: &ListedPiece) -> u64 {
-        self.pieces.find_own(listed).map_or(0, stamp_format1)
+        self.pieces
+            .find_own(listed)
+            .map_or(0, |file| hash_value(&(&file.parts, file.executable)))
     }
 }

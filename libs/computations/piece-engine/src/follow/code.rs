@@ -93,7 +93,7 @@ pub(super) struct CodeFinder {
     is_here: bool,
     working_folder: PathBuf,
     remembered: Mutex<HashMap<SearchKey, Arc<[CodeFile]>>>,
-    /// Code that cannot be followed, and why.
+    /// Code that cannot be followed, and why. It matters only for an upload.
     unfollowed: Mutex<BTreeMap<RawText, String>>,
 }
 

@@ -1,4 +1,4 @@
-//! Computes the hashes of format 1, to see whether a run of that format is still valid. Nothing here may change.
+//! Computes the stamp that a record of format 1 has of its input. Nothing here may change.
 
 use std::{
     fs::{self, Metadata},
@@ -6,38 +6,8 @@ use std::{
     path::Path,
 };
 
-use pieces::{IoContext as _, Piece, PieceId, PieceKind, RawText, Result, Signature};
+use pieces::{Piece, PieceId, PieceKind};
 use sha2::{Digest as _, Sha256};
-
-use super::InputFiles;
-
-/// Files up to this size were compared by content.
-const MAX_COMPARED_BYTES: u64 = 16 << 20;
-
-/// Completes the signature of a command with its inputs, and with the files that the `stored` one names.
-pub(super) fn sign(
-    mut signature: Signature,
-    inputs: &[InputFiles],
-    stored: &Signature,
-) -> Result<Signature> {
-    for (argument, files) in inputs {
-        let name = format!("--input {}", RawText::from(&**argument));
-        for path in files.paths() {
-            signature.add(&name, &(RawText::from(path), fingerprint_file(path)?));
-        }
-    }
-    for name in stored.list_names().filter(|name| Path::new(name).is_file()) {
-        let fingerprint = fingerprint_file(Path::new(name))?;
-        let mut part = Signature::default();
-        part.add(name, &fingerprint);
-        // A script that is also the program was added twice.
-        if !part.has_same_part(stored, name) {
-            part.add(name, &fingerprint);
-        }
-        signature.copy_part(&part, name);
-    }
-    Ok(signature)
-}
 
 pub(super) fn stamp_piece(kind: &PieceKind, piece: &Piece) -> u64 {
     match kind {
@@ -65,14 +35,4 @@ fn stamp_file(path: &Path) -> u64 {
             });
             PieceId::from_hash(hash).to_number()
         })
-}
-
-fn fingerprint_file(path: &Path) -> Result<u64> {
-    if fs::metadata(path).on_path("read", path)?.len() > MAX_COMPARED_BYTES {
-        return Ok(stamp_file(path));
-    }
-    Ok(PieceId::from_hash(Sha256::new_with_prefix(
-        fs::read(path).on_path("read", path)?,
-    ))
-    .to_number())
 }

@@ -43,7 +43,7 @@ pub(super) struct Sight {
 
 enum Target {
     /// The path itself, whatever it is.
-    Path { may_be_text: bool },
+    Path,
     /// The path if it is a file.
     File,
     /// This file.
@@ -56,12 +56,7 @@ impl Sight {
     pub fn of_name(name: &Name, values: &[Vec<u8>], usage: Usage, is_shared: bool) -> Self {
         let (path, target) = match name.fill_pattern(values) {
             Some(pattern) => (pattern, Target::Pattern),
-            None => (
-                name.fill_path(values).as_path().into(),
-                Target::Path {
-                    may_be_text: name.may_be_text,
-                },
-            ),
+            None => (name.fill_path(values).as_path().into(), Target::Path),
         };
         Self {
             seen: SeenPath {
@@ -145,7 +140,7 @@ impl<'r> PathReader<'r> {
         }
     }
 
-    pub fn note_unfollowed(&self, name: &RawText, reason: &str) {
+    fn note_unfollowed(&self, name: &RawText, reason: &str) {
         let mut unfollowed = self.unfollowed.lock();
         if unfollowed.len() <= MAX_NOTES {
             unfollowed
@@ -158,7 +153,7 @@ impl<'r> PathReader<'r> {
         let unfollowed = self.unfollowed.lock();
         let notes = unfollowed.iter().take(MAX_NOTES).map(|(name, reason)| {
             format!(
-                "changes of `{name}` are ignored, because {reason}; name the files that matter with --input, or use --again"
+                "changes of `{name}` may go unnoticed, because {reason}; name the files that matter with --input, or use --again"
             )
         });
         notes
@@ -188,7 +183,7 @@ impl<'r> PathReader<'r> {
             }
             (_, None) => Ok(None),
             (_, Some(about)) if about.is_file() && self.own.is_redirected(&about) => Ok(None),
-            (Target::Path { .. }, Some(about)) if !seen.usage.has_content() => {
+            (Target::Path, Some(about)) if !seen.usage.has_content() => {
                 let stamp = if about.is_file() {
                     fingerprint::stamp_file(&about)
                 } else {
@@ -203,9 +198,9 @@ impl<'r> PathReader<'r> {
                 Ok(Some(self.read_file(&seen, path, &about, known)))
             }
             // Pieces have created it during this start.
-            (Target::Path { .. }, Some(about)) if about.is_dir() && seen.is_shared => Err(()),
-            (Target::Path { may_be_text }, Some(about)) if about.is_dir() => {
-                self.read_set(&seen, piece, known, || self.list_folder(path, *may_be_text))
+            (Target::Path, Some(about)) if about.is_dir() && seen.is_shared => Err(()),
+            (Target::Path, Some(about)) if about.is_dir() => {
+                self.read_set(&seen, piece, known, || self.list_folder(path))
             }
             _ => Ok(None),
         };
@@ -295,12 +290,13 @@ impl<'r> PathReader<'r> {
     }
 
     /// Returns the files of a folder, sorted; `None` if it is not followed.
-    pub fn list_folder(&self, folder: &Path, may_be_text: bool) -> Option<Vec<PathBuf>> {
+    pub fn list_folder(&self, folder: &Path) -> Option<Vec<PathBuf>> {
         let Ok(real) = fs::canonicalize(folder) else {
             return Some(vec![]);
         };
         if self.working_folder.starts_with(&real) {
-            if !may_be_text {
+            // Edits in the working folder count anyway, and `/` is rather a text.
+            if real != self.working_folder && real != Path::new("/") {
                 self.note_unfollowed(&folder.into(), "it contains the whole working folder");
             }
             return None;

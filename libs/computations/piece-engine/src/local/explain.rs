@@ -252,8 +252,8 @@ impl RunInspector {
     }
 
     /// Returns a reason for which the same command would run pieces again, or other pieces. Each step of a pipeline may
-    /// have an environment of its own, so that does not count.
-    pub fn find_change(mut self) -> Result<Option<String>> {
+    /// have search paths and variables of its own, so a variable counts only if both have it.
+    pub fn find_change(mut self) -> Result<Option<Cause>> {
         self.files.skips_lookups = true;
 
         let list = self
@@ -263,9 +263,11 @@ impl RunInspector {
             .as_ref()
             .filter(|(path, _)| path.as_path().exists());
         if let Some(cause) = list.and_then(|(path, state)| self.compare_file(path, *state)) {
-            return Ok(Some(cause.describe(false)));
+            return Ok(Some(cause));
         }
+
         let mut unlisted = self.find_each_files()?;
+        let mut environments = HashSet::new();
         for state in self.folder.open_data()?.read_pieces() {
             let PieceState {
                 listed,
@@ -275,6 +277,20 @@ impl RunInspector {
                 continue;
             };
             unlisted.remove(listed.piece.value());
+
+            if let Some(id) = record.environment
+                && environments.insert(id)
+            {
+                let mut changed = self
+                    .files
+                    .list_changed_variables(id, true)
+                    .unwrap_or_default();
+                changed.retain(|(_, is_in_both)| *is_in_both);
+                if let Some(cause) = describe_variables(&changed) {
+                    return Ok(Some(cause));
+                }
+            }
+
             let observed = record
                 .observed
                 .as_ref()
@@ -282,27 +298,11 @@ impl RunInspector {
             if let Some(cause) =
                 observed.or_else(|| self.compare_named(&record).find_map(|(_, cause)| cause))
             {
-                return Ok(Some(cause.describe(false)));
+                return Ok(Some(cause));
             }
         }
-        Ok(unlisted.into_iter().min().map(|path| {
-            Cause {
-                kind: CauseKind::Appeared,
-                path,
-            }
-            .describe(false)
-        }))
-    }
-
-    /// Returns the variables that have another value now than for the first piece.
-    pub fn find_other_variables(&self) -> Result<Option<String>> {
-        let first = self.folder.open_data()?.read_pieces().next().transpose()?;
-        let environment = first.and_then(|state| state.record?.environment);
-        let mut changed = environment
-            .and_then(|id| self.files.list_changed_variables(id, true))
-            .unwrap_or_default();
-        changed.retain(|(_, is_in_both)| *is_in_both);
-        Ok(describe_variables(&changed).map(|cause| cause.describe(false)))
+        let kind = CauseKind::Appeared;
+        Ok(unlisted.into_iter().min().map(|path| Cause { kind, path }))
     }
 
     /// Returns the files of the latest start that another run has made, and that a later one has packed or removed.

@@ -7,7 +7,7 @@ use std::{
 };
 
 use pieces::{
-    ListedPiece, Record, Result, SeenPath, Start, Usage,
+    Change, ListedPiece, Record, Result, SeenPath, Start, Usage,
     local::RunFolder,
     observed::{Observation, SetId},
     plan::{Cause, FileView, ObservationCheck},
@@ -97,24 +97,20 @@ impl<'f> StartFiles<'f> {
         if !changed.is_empty()
             && let Ok(data) = folder.open_data()
         {
-            let mut remove_seen = |record: &Record| {
-                for seen in record
-                    .seen
-                    .iter()
-                    .filter(|seen| seen.usage != Usage::Unfollowed)
-                {
+            let mut remove = |seen: Vec<SeenPath>| {
+                for seen in seen.iter().filter(|seen| seen.usage != Usage::Unfollowed) {
                     remove_matches(&mut changed, &self.observed.normalize(seen.path.as_path()));
                 }
             };
-            data.joined().into_iter().for_each(&mut remove_seen);
             for state in data.read_pieces() {
                 let PieceState { listed, record } = state?;
-                let unfinished = || Record {
-                    seen: self.read_named(&listed, &[]),
-                    ..Record::default()
-                };
-                remove_seen(&record.unwrap_or_else(unfinished));
+                remove(record.map_or_else(|| self.read_named(&listed, &[]), |record| record.seen));
             }
+
+            // The pieces may read the data that `--join` names, but hardly its scripts or outputs.
+            let mut seen = data.joined().cloned().unwrap_or_default().seen;
+            seen.retain(|seen| seen.usage == Usage::Input || seen.change != Change::None);
+            remove(seen);
         }
 
         known.add_edits(changed, start);

@@ -3,7 +3,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
-    path::Path,
 };
 
 use pieces::{
@@ -62,28 +61,16 @@ pub(super) struct StartSettings {
 impl Stored for Memory {}
 
 impl Memory {
-    fn from_format1(description: &Description) -> Self {
-        let mut signature = description.signature.clone();
-        // A missing file was probably a log.
-        let others = description
-            .other_files
-            .iter()
-            .filter(|(path, _)| Path::new(path).is_file());
-        others.for_each(|(path, fingerprint)| signature.add(path, fingerprint));
-        Self {
-            history: History::from_format1(signature, description.start),
-            ..Self::default()
-        }
-    }
-
     pub fn read(folder: &RunFolder, description: &Description) -> Result<Self> {
         let path = folder.join("memory");
         match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                Ok(match description.signature == Default::default() {
-                    true => Self::default(),
-                    false => Self::from_format1(description),
-                })
+                let mut memory = Self::default();
+                if description.signature != Default::default() {
+                    memory.history =
+                        History::from_format1(description.signature.clone(), description.start);
+                }
+                Ok(memory)
             }
             bytes => decode_object(&bytes.on_path("read", &path)?).map_err(|_| {
                 let message = format!("{} is damaged", RawText::from(&*path));

@@ -438,7 +438,7 @@ impl LocalRun {
                 .named
                 .settle_folders(&mut pool.memory.lock().shared, data, pool.start)?;
         pool.add_notes(notes.into_iter().filter(|_| pool.files.has_unobserved()));
-        let notes = pool.writers.lock().list_notes();
+        let notes = pool.writers.lock().describe_unexplained();
         pool.add_notes(notes);
 
         let mut faults = vec![];

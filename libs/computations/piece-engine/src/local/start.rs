@@ -70,7 +70,7 @@ impl LocalRun {
         if let Some((killed, data)) = &killed {
             follower.settle_folders(&mut memory.shared, data, *killed)?;
         }
-        let mut basis = follower.read_basis(&self.inputs, &memory.history, &mut memory.shared)?;
+        let mut basis = follower.read_basis(&self.inputs, &memory.history, &mut memory.shared);
         for (number, state) in read_open_files() {
             let name = format!("the file with the descriptor {number}");
             basis.signature.add(&name, &state.identify());

@@ -59,9 +59,6 @@ impl ObservedFiles {
         let mut remarks = vec![];
         for finding in findings {
             let cause = match finding {
-                Finding::Change(cause) if self.is_unnamed_loader_cache(piece, &cause.path) => {
-                    continue;
-                }
                 Finding::Change(cause) => cause,
                 Finding::NewModule(path)
                     if self.would_import(&path, piece, observation, memory) =>
@@ -131,13 +128,6 @@ impl ObservedFiles {
             Finding::Remark(topic, note) => self.add_note(topic, || note),
             Finding::Change(_) | Finding::NewModule(_) => {}
         }
-    }
-
-    fn is_unnamed_loader_cache(&self, piece: &Piece, path: &RawText) -> bool {
-        let is_named = |text: &str| text.contains("ld.so");
-        self.places.is_loader_cache(path)
-            && !is_named(&self.command)
-            && !piece.0.iter().any(|value| is_named(&value.to_string()))
     }
 
     /// Returns each path of a piece, with its changes.

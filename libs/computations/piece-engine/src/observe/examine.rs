@@ -264,7 +264,7 @@ impl ObservedFiles {
             }
             PathState::Cached(before) if !is_file => {
                 return self
-                    .was_outdated(viewer, path, *before)
+                    .was_outdated(viewer, path, before.stamp)
                     .then_some((Some(CauseKind::Gone), other));
             }
             PathState::Cached(_) if self.writes.lock().is_scratch(path) => return None,

@@ -374,12 +374,6 @@ impl Places {
         }
     }
 
-    /// Returns true for the loader's list of libraries, which changes whenever a package is installed. Runs of 0.5.0
-    /// in `/` have recorded it, even if they did not name it.
-    pub fn is_loader_cache(&self, path: &RawText) -> bool {
-        path.0 == b"etc/ld.so.cache" && self.here == Path::new("/")
-    }
-
     /// Recognizes temporary files and caches among written files. `is_created` is true for folders that the piece created.
     pub fn find_scratch(&self, path: &Path, is_created: impl Fn(&Path) -> bool) -> Option<Scratch> {
         let is_inside = self.strip_working_folder(path).is_some();

@@ -382,11 +382,13 @@ impl UseReader<'_, '_> {
         neighbors: &Neighbors<'_>,
     ) {
         let places = &self.files.places;
-        if used.has_any(&[Access::ReadLink]) && !places.contains_working_folder(&used.path) {
-            hash_link(&used.path)
-                .into_iter()
-                .for_each(|target| self.add(name.clone(), PathState::Link(target)));
+        if used.has_any(&[Access::ReadLink])
+            && !places.contains_working_folder(&used.path)
+            && let Some(target) = hash_link(&used.path)
+        {
+            self.add(name.clone(), PathState::Link(target));
         }
+
         match used.found {
             None if class == PathClass::Cache
                 || used.has_any(&[Access::ReadLink])

@@ -67,8 +67,6 @@ pub(super) struct Writes {
     users: HashMap<u64, PathUsers>,
     /// Files that have changed during this start, after a piece had opened them.
     changed: BTreeSet<RawText>,
-    /// A file that existed and was read, and that has become a log now.
-    doubtful_log: Option<RawText>,
 }
 
 fn identify(path: &RawText) -> u64 {
@@ -81,7 +79,6 @@ impl Writes {
             memory,
             users: HashMap::new(),
             changed: BTreeSet::new(),
-            doubtful_log: None,
         }
     }
 
@@ -186,8 +183,8 @@ impl Writes {
         users.has_many_writers = true;
         users.is_written = true;
         self.memory.logs.insert(path.clone(), None);
-        if was_read && self.memory.read_logs.insert(path.clone()) {
-            self.doubtful_log.get_or_insert_with(|| path.clone());
+        if was_read {
+            self.memory.read_logs.insert(path.clone());
         }
     }
 
@@ -327,10 +324,5 @@ impl Writes {
             .filter(is_reused)
             .cloned()
             .collect()
-    }
-
-    /// Returns an input that has become a log during this start.
-    pub fn find_new_log(&self) -> Option<RawText> {
-        self.doubtful_log.clone()
     }
 }

@@ -1,7 +1,6 @@
 //! The folder of one run: its description and its status.
 
 use std::{
-    collections::BTreeMap,
     fs::{self, File},
     io::{self, Write as _},
     path::{Path, PathBuf},
@@ -41,9 +40,6 @@ pub struct Description {
     /// Only in format 1: the signature.
     #[serde(skip_serializing_if = "is_default")]
     pub signature: Signature,
-    /// Only in format 1: hashes of the files that the command names and that are not in the signature.
-    #[serde(skip_serializing_if = "is_default")]
-    pub other_files: BTreeMap<String, u64>,
 }
 
 /// Folder of a run.

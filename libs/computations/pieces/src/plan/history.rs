@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Basis, Writers};
+use super::{Basis, Cause, CauseKind, Writers};
 use crate::{RawText, Record, Signature, Start, stored::is_default};
 
 /// Number of an edition. The results of format 1 have 0.
@@ -20,8 +20,6 @@ pub struct Edition {
     /// Number by which records refer to it.
     pub id: EditionId,
     signature: Signature,
-    /// True if the signature is of format 1.
-    is_format1: bool,
     /// Latest start.
     used: Start,
     /// Latest start in which everything has succeeded.
@@ -39,12 +37,10 @@ pub struct Edition {
 impl Edition {
     /// Says what differs from the basis; `None` if its results count.
     pub fn explain_change(&self, basis: &Basis) -> Option<String> {
-        basis
-            .format1
-            .as_ref()
-            .filter(|_| self.is_format1)
-            .unwrap_or(&basis.signature)
-            .explain_change(&self.signature)
+        if self.variables == 0 && basis.variables != 0 {
+            return Some(Cause::without_path(CauseKind::UnknownVariables).describe(false));
+        }
+        basis.signature.explain_change(&self.signature)
     }
 }
 
@@ -69,7 +65,6 @@ impl History {
     pub fn from_format1(signature: Signature, start: Start) -> Self {
         let edition = Edition {
             signature,
-            is_format1: true,
             used: start,
             completed: Some(start),
             ..Edition::default()
@@ -78,14 +73,6 @@ impl History {
             editions: vec![edition],
             ..Self::default()
         }
-    }
-
-    /// Returns the signature of the edition that still has format 1.
-    pub fn find_format1(&self) -> Option<&Signature> {
-        self.editions
-            .iter()
-            .find(|edition| edition.is_format1)
-            .map(|edition| &edition.signature)
     }
 
     /// Returns true if the records of an edition are still needed.
@@ -144,17 +131,22 @@ impl History {
         })
     }
 
-    /// Returns true if the latest start of an edition had other variables, as far as they are known.
+    /// Returns true if the latest start of an edition had other variables.
     pub fn has_other_variables(&self, id: EditionId, basis: &Basis) -> bool {
         self.find(id)
-            .is_some_and(|edition| ![0, basis.variables].contains(&edition.variables))
+            .is_some_and(|edition| edition.variables != basis.variables)
+    }
+
+    /// Returns true if only an earlier version of Marea has started the run, which has not recorded its variables.
+    pub fn lacks_variables(&self, basis: &Basis) -> bool {
+        basis.variables != 0 && self.editions.iter().all(|edition| edition.variables == 0)
     }
 
     fn find(&self, id: EditionId) -> Option<&Edition> {
         self.editions.iter().find(|edition| edition.id == id)
     }
 
-    /// Returns the latest edition with results that differs from the basis. Those with its command come first.
+    /// Returns the latest edition with results that differs from the basis. Those with its signature or its command come first.
     pub fn find_nearest(
         &self,
         with_results: &HashSet<EditionId>,
@@ -167,6 +159,7 @@ impl History {
         let others = others.filter(|other| other.explain_change(basis).is_some());
         others.max_by_key(|other| {
             (
+                other.signature == basis.signature,
                 other
                     .signature
                     .has_same_part(&basis.signature, Signature::COMMAND),
@@ -232,7 +225,6 @@ impl History {
         self.editions.push(Edition {
             id,
             signature: basis.signature.clone(),
-            is_format1: false,
             used: start,
             completed,
             logs,
@@ -262,7 +254,7 @@ impl History {
             .max();
         let used = self.editions.iter().map(|edition| edition.used).max();
         self.editions.retain(|other| {
-            other.signature == own.signature
+            (other.signature == own.signature && other.variables != 0)
                 || Some(other.used) == used
                 || (completed.is_some() && other.completed == completed)
         });

@@ -70,8 +70,6 @@ pub struct Writers {
     paths: HashMap<u64, PathActivity>,
     /// For each word, the latest path whose change is not explained.
     unexplained: BTreeMap<u32, SeenPath>,
-    /// A file that existed before, and that this start has taken for a log or an output.
-    guessed: Option<RawText>,
 }
 
 impl Writers {
@@ -164,12 +162,7 @@ impl Writers {
             let is_created = before.is_none();
             let is_regular = word.is_regular();
             if seen.usage == Usage::Read && (is_regular || (is_created && !seen.is_shared)) {
-                let is_guess =
-                    self.written_words.insert(seen.word) && !is_created && !seen.is_shared;
-                self.guessed = self
-                    .guessed
-                    .take()
-                    .or_else(|| is_guess.then(|| seen.path.clone()));
+                self.written_words.insert(seen.word);
             }
             let has_grown = before
                 .zip(seen.state)
@@ -181,8 +174,6 @@ impl Writers {
         }
         if differs {
             self.unexplained.insert(seen.word, seen.clone());
-        }
-        if differs {
             Change::Unexplained
         } else {
             Change::None
@@ -211,12 +202,6 @@ impl Writers {
         if path.has_many_pieces
             && (is_written || is_repeated || is_continued || !seen.usage.has_content())
         {
-            let is_guess =
-                seen.usage == Usage::Read && !path.was_created && path.earlier != Change::Written;
-            self.guessed = self
-                .guessed
-                .take()
-                .or_else(|| is_guess.then(|| seen.path.clone()));
             self.logs.insert(seen.path.clone());
         }
     }
@@ -240,24 +225,18 @@ impl Writers {
         reused.seen.iter().find(is_replaced).map(|seen| &seen.path)
     }
 
-    /// Returns remarks about the changes during this start.
-    pub fn list_notes(&self) -> Vec<String> {
-        let unexplained = self
-            .unexplained
-            .values()
-            .find(|seen| !self.is_log(seen) && !self.is_written(seen));
-        let unexplained = unexplained.map(|seen| {
-            let advice = if seen.usage == Usage::Input { "; write results to {out}" } else { "" };
-            format!(
-                "files such as {} changed while their pieces ran, so the same command runs those pieces again{advice}",
-                seen.path
-            )
-        });
-        let guessed = self.guessed.iter().map(|path| {
-            format!(
-                "the pieces seem to write {path}, so its changes are ignored; if you changed it yourself, use --again"
-            )
-        });
-        unexplained.into_iter().chain(guessed).collect()
+    /// Returns a remark about a change during this start that may be somebody else's.
+    pub fn describe_unexplained(&self) -> Option<String> {
+        let mut unexplained = self.unexplained.values();
+        let seen = unexplained.find(|seen| !self.is_log(seen) && !self.is_written(seen))?;
+        let advice = if seen.usage == Usage::Input {
+            "; write results to {out}"
+        } else {
+            ""
+        };
+        Some(format!(
+            "files such as {} changed while their pieces ran, so the same command runs those pieces again{advice}",
+            seen.path
+        ))
     }
 }

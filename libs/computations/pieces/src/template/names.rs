@@ -42,8 +42,6 @@ pub struct Name {
     pub word: u32,
     /// True for a whole word, and for the text after its `=`.
     pub is_whole: bool,
-    /// True if the program takes `.` as text.
-    pub may_be_text: bool,
     /// Value of `PATH` at this place.
     pub program_path: Vec<u8>,
     /// Value of `PYTHONPATH` at this place.
@@ -468,7 +466,6 @@ impl Collector<'_> {
             kind,
             word: crc32fast::hash(&word.source),
             is_whole: true,
-            may_be_text,
             program_path: if is_code { read_list("PATH") } else { vec![] },
             module_path: if is_code {
                 read_list("PYTHONPATH")

@@ -213,19 +213,15 @@ impl CarrierReader<'_> {
         let staleness = files
             .find_staleness(version, Viewer::OWN)
             .or_else(|| files.find_other_settings(version));
-        if let Some(staleness) = staleness {
+        if let Some(mut staleness) = staleness {
             // Repeating the piece would not help until the file is made again.
-            let stays = carrier
-                .unchanged
-                .filter(|_| !is_foreign && staleness.remedy == Remedy::Start(OWN_RUN));
-            stays
-                .into_iter()
-                .for_each(|now| self.uses.replace(carrier, PathState::Outdated(now)));
-            let staleness = if stays.is_some() {
-                staleness.until_deleted(path)
-            } else {
-                staleness
-            };
+            if let Some(now) = carrier.unchanged
+                && !is_foreign
+                && staleness.remedy == Remedy::Start(OWN_RUN)
+            {
+                self.uses.replace(carrier, PathState::Outdated(now));
+                staleness = staleness.until_deleted(path);
+            }
             files.note_outdated(&OutdatedFile {
                 path: path.clone(),
                 staleness,
@@ -489,12 +485,11 @@ impl CarrierReader<'_> {
         if let Some((id, _)) = set.filter(|(_, hashes)| is_whole(hashes)) {
             return self.uses.sets.push((*id, order));
         }
-        let paths: Vec<&ObservedPath> = paths()
-            .filter(|path| !self.is_left_out(&path.0, unrelated))
-            .collect();
-        paths
-            .into_iter()
-            .for_each(|path| self.uses.add(order, path.clone()));
+        for path in paths() {
+            if !self.is_left_out(&path.0, unrelated) {
+                self.uses.add(order, path.clone());
+            }
+        }
     }
 
     /// Handles a file that a piece may have written when its start was killed.

@@ -19,7 +19,7 @@ impl ObservedFiles {
         });
     }
 
-    /// Warns if a piece uses a file without an origin that it has written before, or writes one that it had looked for in vain.
+    /// Warns if a piece uses a file without an origin that it has written before.
     pub(super) fn find_repeated_writes(
         &self,
         execution: &Execution<'_>,
@@ -60,43 +60,25 @@ impl ObservedFiles {
             .iter()
             .filter(is_earlier_log)
             .for_each(|carrier| self.note_own_output(&carrier.path));
-        let mut new = HashSet::new();
-        for file in uses
-            .written
-            .iter()
-            .filter(|file| matches!(file.kind, VersionKind::Output(_)))
+
+        // Somebody has changed the output outside Marea.
+        for WrittenFile {
+            path,
+            kind,
+            earlier,
+            ..
+        } in &uses.written
         {
-            let versions = origins.list_versions(&file.path);
-            if had_written.contains(&file.path) {
-                self.find_second_edit(file, &versions, uses);
-            } else if !execution.has_failed && versions.iter().all(|version| version.run != OWN_RUN)
+            if let (VersionKind::Output(_), Some(stamp)) = (kind, earlier)
+                && had_written.contains(path)
+                && !uses.appended.contains(path)
+                && origins.find_earlier(path, *stamp).is_none()
             {
-                new.insert(&file.path);
-                file.is_sought.then(|| self.note_sought(&file.path));
+                self.add_file_note("second edit", path, || {
+                    format!("a piece that ran again has edited {path} once more; unless you had restored or replaced that file, it has both edits now")
+                });
             }
         }
-        let note_missing = |ObservedPath(path, state): &ObservedPath| {
-            (*state == PathState::Missing && new.contains(path)).then(|| self.note_sought(path));
-        };
-        self.visit_paths(&earlier, |_| !new.is_empty(), note_missing);
-    }
-
-    /// Notes if a piece has edited its output again, after somebody has changed that outside Marea.
-    fn find_second_edit(&self, file: &WrittenFile, versions: &[Version], uses: &ReadUses) {
-        let WrittenFile { path, earlier, .. } = file;
-        let is_unknown =
-            earlier.is_some_and(|stamp| !versions.iter().any(|version| version.has_stamp(stamp)));
-        if is_unknown && !uses.appended.contains(path) {
-            self.add_file_note("second edit", path, || {
-                format!("a piece that ran again has edited {path} once more; unless you had restored or replaced that file, it has both edits now")
-            });
-        }
-    }
-
-    fn note_sought(&self, path: &RawText) {
-        self.add_file_note("sought", path, || {
-            format!("a piece that ran again has written {path}, which it had looked for and not found; if it skips work while that file exists, delete the file after a change")
-        });
     }
 
     /// Notes a fault if one run has made a file and another has removed it, and returns true then.

@@ -2,6 +2,7 @@
 
 use pieces::{
     Fingerprint, RawText, Start,
+    format::format_examples,
     local::VersionKind,
     observed::{ObservedPath, PathState},
     plan::{Cause, CauseKind},
@@ -134,28 +135,34 @@ impl ObservedFiles {
         })
     }
 
-    /// Returns true if a cache that is gone came from a file of its writer's own that has changed. Its readers have not
+    /// Returns true if an edit of a file of its writer's own had outdated a cache which is gone. Its readers have not
     /// inherited that file.
     pub(in crate::observe) fn was_outdated(
         &self,
         viewer: Viewer,
         path: &RawText,
-        state: Fingerprint,
+        stamp: u64,
     ) -> bool {
-        let Some(version) = self.origins().find_earlier(path, state.stamp) else {
-            return false;
-        };
-        let unrelated = self.list_unrelated(&version);
-        if version.run != viewer.run || unrelated.is_empty() {
-            return false;
-        }
-        let Some(viewer) = viewer.enter(version.run) else {
-            return false;
-        };
+        let version = self.origins().find_earlier(path, stamp);
+        version.is_some_and(|version| {
+            let own = &version.origin.own_files;
+            let is_own_edit = |change: &Staleness| is_edit(change) && own.contains(&change.source);
+            version.run == viewer.run
+                && !own.is_empty()
+                && self.find_change(&version, viewer, is_own_edit).is_some()
+        })
+    }
 
-        let verdicts = viewer.call(|| self.list_verdicts(&version, viewer));
+    fn find_change(
+        &self,
+        version: &Version,
+        viewer: Viewer,
+        counts: impl Fn(&Staleness) -> bool,
+    ) -> Option<Cause> {
+        let viewer = viewer.enter(version.run)?;
+        let verdicts = viewer.call(|| self.list_verdicts(version, viewer));
         let mut changes = verdicts.iter().flat_map(|(verdict, _)| &verdict.changes);
-        changes.any(|change| is_edit(change) && unrelated.contains(&change.source))
+        Some(changes.find(|change| counts(change))?.cause.clone())
     }
 
     /// Examines the origin of a file that a piece has read. Returns true if that file is outdated.
@@ -255,18 +262,17 @@ impl ObservedFiles {
         else {
             return;
         };
-        let Some(viewer) = viewer.enter(version.run) else {
-            return;
-        };
-        let verdicts = viewer.call(|| self.list_verdicts(&version, viewer));
+
         let unrelated = self.list_unrelated(&version);
-        let mut changes = verdicts.iter().flat_map(|(verdict, _)| &verdict.changes);
         let is_gone = !path.as_path().exists();
-        let change = changes.find(|change| {
+        let counts = |change: &Staleness| {
             !change.needs_deletion()
                 && ((is_gone && is_edit(change)) || !unrelated.contains(&change.source))
-        });
-        findings.extend(change.map(|change| Finding::Change(change.cause.clone())));
+        };
+        findings.extend(
+            self.find_change(&version, viewer, counts)
+                .map(Finding::Change),
+        );
     }
 
     /// Returns the files of an origin that other pieces do not inherit.
@@ -320,23 +326,11 @@ impl ObservedFiles {
             .ancestors()
             .find(has_all)
             .filter(|folder| folder.parent().is_some());
-        let names: Vec<String> = files
-            .iter()
-            .take(MAX_NAMED_FILES)
-            .map(RawText::to_string)
-            .collect();
-        let more = if files.len() > MAX_NAMED_FILES {
-            ", and more"
-        } else {
-            ""
-        };
         let place = folder
             .map(|folder| format!(" in {}", RawText::from(folder)))
             .unwrap_or_default();
-        Some(format!(
-            "several files{place} are outdated: {}{more}",
-            names.join(", ")
-        ))
+        let names = format_examples(files.iter().take(MAX_NAMED_FILES), files.len());
+        Some(format!("several files{place} are outdated: {names}"))
     }
 }
 

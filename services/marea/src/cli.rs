@@ -55,7 +55,7 @@ pub enum Command {
     ///
     /// The result is the output of all pieces in their order, and the files that they write to {out}. A failed piece
     /// does not stop the others. The same command again runs only the pieces that failed, are new or unfinished, or
-    /// whose file has changed.
+    /// whose files or variables have changed.
     ///
     /// With --work, your own splitter, workers and joiner run on the cluster, and use its queue and storage themselves.
     Run(Box<ComputationOptions>),

@@ -117,24 +117,22 @@ fn a_table_that_a_function_prepares_or_fills_is_named_after_a_change() {
     let sources = [
         (
             "import os, shutil\nif not os.path.exists('t'): shutil.copy('raw', 't')\nT = open('t').read()\ndef f(n): return T",
-            1,
             "read t, which is outdated",
         ),
         (
             "import sqlite3\ndef f(n):\n    db = sqlite3.connect('t', isolation_level=None)\n    db.execute('create table if not exists m (n, v)')\n    \
              found = db.execute('select v from m where n = ?', [n]).fetchone()\n    \
              if not found: db.execute('insert into m values (?, ?)', [n, open('raw').read()])\n    db.close()\n    return found",
-            0,
-            "its own earlier output t;",
+            "read t, which is outdated",
         ),
     ];
-    for (source, code, warning) in sources {
+    for (source, reason) in sources {
         let user = create_user("");
         user.write("f.py", source);
         let run = || user.run("run r --range 1..2 --workers 1 --call f.py:f");
         ok(run());
         user.write("raw", "new\n");
-        assert_reports(&run(), code, &[warning]);
+        assert_reports(&run(), 1, &[reason]);
     }
 }
 

@@ -38,7 +38,7 @@ fn looking_at_a_changed_file_or_writing_an_output_is_no_check_of_a_cache() {
         ("[ -s raw ]", "cp $t $1.out"),
         ("wc -l raw >&2", ":"),
         ("wc -l raw >&2", "cp $t $1.out; echo $1 >> ~/.cache/fit/log"),
-        ("wc -l raw >&2", "rm $(mktemp)"),
+        ("wc -l raw >&2", "d=$(mktemp -d); cp $t $d; rm -r $d"),
         ("exec 9> $t.lock; flock 9", ":"),
     ];
     for (before, after) in scripts {
@@ -95,11 +95,11 @@ fn a_stale_result_is_not_joined_saved_or_continued_until_its_cache_is_accepted()
 }
 
 #[test]
-fn a_cache_is_current_if_its_reader_keeps_it_or_it_is_an_index() {
+fn a_cache_is_current_if_its_program_uses_hashes_or_it_is_an_index() {
     require_linux!("observing");
     let keeper = "import os, tempfile\nt = os.path.expanduser('~/.cache/fit/table')\n\
-                  if not os.path.exists(t): open(t, 'w').write('1')\n\
-                  with tempfile.TemporaryDirectory(): print(open(t).read())\n";
+                  if not os.path.exists(t): open(t, 'w').write('1'); open(t + '-' + '1' * 32, 'w')\n\
+                  with tempfile.TemporaryDirectory(): print(open(t).read() + open(t + '-' + '1' * 32).read())\n";
     let index = "import os\nt = os.path.expanduser('~/.cache/fit/table')\n\
                  if not os.path.exists(t):\n    fonts = [os.path.exists(f'/fonts/{n}') for n in range(20)]\n    \
                  open(t + '-lock', 'x').close(); open(t, 'w').write('1'); os.remove(t + '-lock')\n\
@@ -225,5 +225,43 @@ fn a_step_that_has_missed_the_file_of_an_earlier_one_fails_until_that_is_made_ag
         }
         make();
         assert_eq!(ok(read()), "2\nold\n");
+    }
+}
+
+#[test]
+fn a_piece_that_takes_its_old_result_from_a_file_of_all_pieces_fails_until_that_is_deleted() {
+    require_linux!("observing");
+    let scripts = [
+        "touch memo; grep -q ^$1 memo || echo $1 $(cat raw) >> memo; grep ^$1 memo",
+        "m=$(cat memo 2> /dev/null); echo \"$m\" | grep -q ^$1 || m=\"$1 $(cat raw)\n$m\"; echo \"$m\" | tee memo | grep ^$1",
+    ];
+    for script in scripts {
+        let user = create_user(":", ":");
+        user.write("job.sh", script);
+        ok(run_job(&user, ""));
+
+        user.write("raw", "new\n");
+        for _ in 0..2 {
+            assert_reports(
+                &run_job(&user, ""),
+                1,
+                &["memo, which is outdated, because raw has changed"],
+            );
+        }
+        pieces::remove_folder(&user.locate("memo"));
+        assert_eq!(ok(run_job(&user, "")), "a new\nb new\n", "{script}");
+    }
+}
+
+#[test]
+fn a_join_may_rewrite_a_file_for_the_next_start() {
+    require_linux!("observing");
+    let user = create_user(":", ":");
+    for expected in ["old!\n", "old!!\n"] {
+        ok(user.run_with(
+            "run r --once --join",
+            &["sed 's/$/!/' > raw", "--", "cat", "raw"],
+        ));
+        assert_eq!(user.read("raw"), expected);
     }
 }

@@ -96,10 +96,10 @@ fn ignoring_a_variable_brings_the_results_back_also_after_an_incomplete_start() 
 #[test]
 fn another_terminal_login_kernel_or_job_repeats_nothing_but_another_part_of_an_array_does() {
     let places = [
-        "TERM=tmux-256color TERM_PROGRAM=tmux TERM_PROGRAM_VERSION=3.3a TMUX=/tmp/t,1,0 TMUX_PANE=%1 COLUMNS=80",
+        "TERM=tmux-256color TERM_PROGRAM=tmux TERM_PROGRAM_VERSION=3.3a TMUX=/tmp/t,1,0 TMUX_PANE=%1",
         "SSH_CLIENT=a SSH_TTY=b SSH_AUTH_SOCK=c XDG_SESSION_ID=7 DISPLAY=:1 MOTD_SHOWN=pam USER=d",
         "JPY_PARENT_PID=7 CLICOLOR=1 PAGER=cat MPLBACKEND=module://matplotlib_inline.backend_inline",
-        "SLURM_JOB_ID=7 SLURM_JOBID=7 SLURMD_NODENAME=n2 SLURM_JOB_START_TIME=1 SLURM_CPUS_ON_NODE=4 HOSTNAME=n2",
+        "SLURM_JOB_ID=7 SLURM_JOBID=7 SLURMD_NODENAME=n2 SLURM_JOB_START_TIME=1 SLURM_CPUS_ON_NODE=4 HOSTNAME=n2 SLURM_PROCID=0 CUDA_VISIBLE_DEVICES=1",
         "MAKELEVEL=1 MFLAGS= MAKEFLAGS= AWS_SESSION_TOKEN=new OPENAI_API_KEY=new",
     ];
     for observing in ["", "--no-observe"] {
@@ -117,6 +117,10 @@ fn another_terminal_login_kernel_or_job_repeats_nothing_but_another_part_of_an_a
         for variable in [
             "SLURM_ARRAY_TASK_ID=2",
             "SLURM_PROCID=1",
+            "TEMP=0.7",
+            "WINDOW=50",
+            "SSH_HOST=a",
+            "CUDA_VISIBLE_DEVICES=",
             "MPLBACKEND=pdf",
             "EOS_TOKEN=a",
             "LC_ALL=POSIX",
@@ -260,19 +264,12 @@ fn results_can_be_kept_and_a_later_step_may_have_other_variables() {
         };
         ok(run("dev", ""));
 
-        ok(user.run("run later --from r -- cat"));
-
-        let later = run_with(
+        ok(run_with(
             &user,
             &[("STAGE", "prod")],
             "run later --from r -- cat",
             &[],
-        );
-        assert_reports(
-            &later,
-            1,
-            &["`r` is outdated, because the variable STAGE has changed"],
-        );
+        ));
         let explained = ok(run_with(&user, &[("STAGE", "prod")], "explain r", &[]));
         assert!(
             explained.contains("the variable STAGE has changed"),
@@ -286,4 +283,72 @@ fn results_can_be_kept_and_a_later_step_may_have_other_variables() {
         );
         assert_reports(&run("prod", ""), 0, &[" 1 reused"]);
     }
+}
+
+#[test]
+fn an_earlier_value_does_not_bring_back_what_has_been_replaced() {
+    for observing in ["", "--no-observe"] {
+        let user = User::new(PROGRAM);
+        user.write("job.sh", "echo $STAGE > output");
+        for stage in ["dev", "prod", "dev"] {
+            ok(user.run_script(&format!(
+                "STAGE={stage} marea run r --once {observing} -- sh job.sh"
+            )));
+            assert_eq!(user.read("output").trim(), stage);
+        }
+
+        let run = |stage: &str, options: &str| {
+            ok(user.run_script(&format!(
+                "{stage} marea run pid --once {observing} {options} --shell 'echo $$'"
+            )))
+        };
+        let first = run("", "");
+        run("STAGE=dev", "--again");
+        assert_ne!(run("", ""), first);
+    }
+}
+
+#[test]
+fn ignoring_a_variable_takes_the_results_of_the_last_complete_start() {
+    let user = User::new(PROGRAM);
+    user.write("job.sh", "echo $STAGE; [ $STAGE$1 != broken2 ]");
+    let run = |stage: &str, options: &str| {
+        user.run_script(&format!(
+            "STAGE={stage} marea run r --range 1..2 {options} -- sh job.sh"
+        ))
+    };
+
+    for stage in (0..10).chain([8]) {
+        ok(run(&stage.to_string(), ""));
+    }
+    assert_eq!(run("broken", "").code, 1);
+    assert_eq!(ok(run("broken", "--ignore STAGE")), "8\n8\n");
+}
+
+#[test]
+fn a_variable_repeats_no_edit_in_place() {
+    require_linux!("observing");
+    let user = User::new(PROGRAM);
+    user.write("text", "body\n");
+    let run = |stage: &str, options: &str| {
+        user.run_script(&format!(
+            "STAGE={stage} marea run r --each text {options} -- sed -i 's/^/> /'"
+        ))
+    };
+    ok(run("dev", ""));
+
+    assert_reports(
+        &run("prod", ""),
+        2,
+        &[
+            "would edit text a second time, because the variable STAGE",
+            "--keep-results",
+        ],
+    );
+    assert_reports(&run("prod", "--ignore STAGE"), 0, &[" 1 reused"]);
+    assert_eq!(user.read("text"), "> body\n");
+
+    user.write("text", "body\n");
+    ok(run("prod", ""));
+    assert_eq!(user.read("text"), "> body\n");
 }

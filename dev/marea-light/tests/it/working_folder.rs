@@ -129,3 +129,37 @@ fn an_edit_after_a_killed_first_start_counts_but_not_what_its_pieces_have_writte
         assert_reports(&run(&user, ""), 0, &[reused]);
     }
 }
+
+#[test]
+fn an_edit_counts_behind_a_link_and_after_another_command_has_named_the_file() {
+    let user = User::new(PROGRAM);
+    user.write("../elsewhere/settings", "old\n");
+    user.write("job.sh", "cat linked/settings");
+    ok(user.run_script("ln -s ../elsewhere linked"));
+    let run = |command| ok(user.run(&format!("run r --once --no-observe -- {command}")));
+    run("sh job.sh");
+    run("cat linked/settings");
+
+    user.write("../elsewhere/settings", "new\n");
+    assert_eq!(run("sh job.sh"), "new\n");
+}
+
+#[test]
+fn two_runs_that_write_large_files_come_to_rest() {
+    let user = User::new(PROGRAM);
+    user.write("job.sh", "seq 100000 > $1.out");
+    let run = |name| {
+        user.run(&format!(
+            "run {name} --once --no-observe -- sh job.sh {name}"
+        ))
+    };
+    for notes in ["1", "2", "3"] {
+        user.write("notes", notes);
+        ok(run("a"));
+        ok(run("b"));
+    }
+
+    for name in ["a", "b"] {
+        assert_reports(&run(name), 0, &[" 1 reused"]);
+    }
+}

@@ -189,6 +189,6 @@ pub(crate) fn refuse_outdated(
         escape_controls(&change)
     );
     Err(Failure::failed(message).hint(format_args!(
-        "repeat its command{later}, which `{{marea}} status {step}` shows; to use its results as they are, add --ignore with that name, or --keep-results"
+        "repeat its command{later}, which `{{marea}} status {step}` shows; to use its results as they are, add --ignore with the file, or --keep-results"
     )))
 }

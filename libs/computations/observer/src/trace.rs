@@ -25,8 +25,6 @@ pub struct FileUse {
     pub found: Option<FileStat>,
     /// The last process that has opened it for writing.
     pub writer: Option<i32>,
-    /// The last process that has tried to create it as a folder.
-    pub maker: Option<i32>,
     /// The first process that has read its size and times.
     pub inspector: Option<i32>,
     /// The first process that has opened it for reading.
@@ -67,7 +65,6 @@ impl FileUse {
             before: state,
             found: state,
             writer: None,
-            maker: None,
             inspector: None,
             reader: None,
             reads_earlier: state.is_some() && matches!(access, Access::Read | Access::Run),
@@ -108,7 +105,6 @@ impl FileUse {
         self.is_relative |= later.is_relative;
         self.found = self.found.or(later.found);
         self.writer = later.writer.or(self.writer);
-        self.maker = later.maker.or(self.maker);
         self.inspector = self.inspector.or(later.inspector);
         self.reader = self.reader.or(later.reader);
         self.last_read = later.last_read.clone().or(self.last_read.take());
@@ -224,7 +220,6 @@ impl TraceBuilder {
                 self.add_use(FileUse {
                     is_relative,
                     writer: access.opens_for_writing().then_some(process),
-                    maker: (access == Access::MakeFolder).then_some(process),
                     inspector: (access == Access::Stat).then_some(process),
                     reader: (access == Access::Read).then_some(process),
                     order: self.trace.files.len() as u32,

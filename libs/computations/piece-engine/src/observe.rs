@@ -58,7 +58,7 @@ pub(crate) use self::{
     lookups::list_lookup_variables,
     places::is_incidental_entry,
     recorder::{RecordedPiece, Recorder},
-    variables::{VariableKey, describe_variables},
+    variables::VariableKey,
     writes::WriteMemory,
 };
 
@@ -366,7 +366,10 @@ impl ObservedFiles {
                 )
             };
             // Programs keep their state there, and look at that of their other processes.
-            if self.places.is_in_temporary_folder(&path) || is_in_hidden_folder(&path) {
+            if writes.is_written_by_join(&path)
+                || self.places.is_in_temporary_folder(&path)
+                || is_in_hidden_folder(&path)
+            {
                 self.add_file_note("changed", &path, describe);
             } else {
                 self.add_fault("changed", &path, describe);

@@ -87,9 +87,15 @@ impl Planner {
         reuse: Reuse,
         start: Start,
     ) -> Self {
-        let latest = history
-            .find_latest(with_results, |_| true)
-            .map(|latest| (latest.id, latest.explain_change(basis)));
+        let latest = history.find_latest(with_results, |_| true);
+        let is_old = latest.is_some_and(|latest| latest.lacks_variables(basis));
+        let remedy = if is_old {
+            "; --keep-results keeps the results"
+        } else {
+            ""
+        };
+        let latest = latest.map(|latest| latest.explain_change(basis));
+
         let matching = history.find_matching(with_results, basis);
         let is_complete = matching.is_some_and(|edition| edition.completed.is_some());
         let matching = matching.map(|edition| edition.id);
@@ -99,11 +105,6 @@ impl Planner {
         let other = other.and_then(|other| Some((other.id, other.explain_change(basis)?)));
         let donor = other.as_ref().map(|(id, _)| *id);
         let has_own_results = matching.is_some_and(|id| with_results.contains(&id));
-        let remedy = if history.lacks_variables(basis) {
-            "; --keep-results keeps the results"
-        } else {
-            ""
-        };
 
         let (chosen, opening) = match (reuse, matching, other, latest) {
             (_, _, _, None) => (None, None),
@@ -122,15 +123,15 @@ impl Planner {
                     )),
                 )
             }
-            (_, Some(id), _, Some((_, Some(_)))) if with_results.contains(&id) => (
+            (_, Some(id), _, Some(Some(_))) if with_results.contains(&id) => (
                 Some(id),
                 Some(
                     "an earlier start had this command and these scripts, so its results count"
                         .to_owned(),
                 ),
             ),
-            (_, Some(id), _, Some((_, None))) => (Some(id), None),
-            (_, _, _, Some((_, change))) => (
+            (_, Some(id), _, Some(None)) => (Some(id), None),
+            (_, _, _, Some(change)) => (
                 None,
                 change.map(|change| format!("everything runs again, because {change}{remedy}")),
             ),
@@ -148,7 +149,7 @@ impl Planner {
 
         let edition = history.begin_start(chosen, with_results, basis, start);
         if reuse == Reuse::Nothing {
-            history.begin_again(edition, start);
+            history.begin_again(basis, start);
         }
         let writers = history.open_writers(edition);
         Self {
@@ -202,37 +203,27 @@ impl Planner {
         listed: ListedPiece,
         earlier: Vec<Record>,
         files: &dyn FileView,
-    ) -> Vec<(ListedPiece, Decision)> {
-        self.collisions
-            .iter_mut()
-            .for_each(|collisions| collisions.add(&listed));
-        let decisions = self.decide_with_batch(listed, earlier, files);
+    ) -> pieces::Result<Vec<(ListedPiece, Decision)>> {
+        if let Some(collisions) = &mut self.collisions {
+            collisions.add(&listed);
+        }
+
+        let decision = self.decide(&listed, earlier, files)?;
+        let decisions = self.add_to_batch(listed, decision);
         for record in decisions
             .iter()
             .filter_map(|(_, decision)| decision.record())
         {
             files.note_reuse(record);
         }
-        decisions
+        Ok(decisions)
     }
 
-    fn decide_with_batch(
+    fn add_to_batch(
         &mut self,
         listed: ListedPiece,
-        earlier: Vec<Record>,
-        files: &dyn FileView,
+        decision: Decision,
     ) -> Vec<(ListedPiece, Decision)> {
-        let newest = earlier
-            .iter()
-            .find(|record| record.edition == self.edition && record.is_success());
-        let decision = match newest.is_some_and(|record| self.history.is_discredited(record.start))
-        {
-            true => {
-                self.causes.add(Cause::without_path(CauseKind::Failed));
-                Decision::Run
-            }
-            false => self.decide(&listed, earlier, files),
-        };
         let locate = |decision: &Decision| {
             decision
                 .record()
@@ -281,7 +272,7 @@ impl Planner {
     ) -> pieces::Result<()> {
         for piece in pieces {
             let (listed, earlier) = piece?;
-            self.add_piece(listed, earlier, files)
+            self.add_piece(listed, earlier, files)?
                 .into_iter()
                 .try_for_each(|(listed, decision)| visit(listed, decision))?;
         }

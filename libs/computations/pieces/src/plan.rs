@@ -15,7 +15,7 @@ pub use self::{
     writers::Writers,
 };
 use crate::{
-    ListedPiece, Record, SeenPath, Signature,
+    ListedPiece, RawText, Record, SeenPath, Signature,
     observed::{Observation, SetId},
 };
 
@@ -57,6 +57,11 @@ pub trait FileView {
 
     /// Finds a change that no path of a record shows: of a variable, or in the working folder of an unobserved piece.
     fn find_change_around(&self, _: &Record) -> Option<Cause> {
+        None
+    }
+
+    /// Finds a file of the user that a piece has edited in place, and that still has an edit, if the variables differ.
+    fn find_edited_input(&self, _: &Record) -> Option<(RawText, Cause)> {
         None
     }
 

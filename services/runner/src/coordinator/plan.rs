@@ -108,7 +108,7 @@ impl<B: Broker> Coordinator<'_, B> {
             let listed = listed?;
             let is_last = listed.index + 1 == state.total;
             let earlier = journal.find_all(listed.id)?;
-            let mut decisions = planner.add_piece(listed, earlier, &files);
+            let mut decisions = planner.add_piece(listed, earlier, &files)?;
             decisions.extend(if is_last { planner.end_list() } else { vec![] });
             for (listed, decision) in decisions {
                 let index = listed.index;

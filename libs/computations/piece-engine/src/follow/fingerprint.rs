@@ -146,7 +146,7 @@ fn hash_samples(path: &Path, bytes: u64) -> io::Result<u64> {
 }
 
 /// Returns the size up to which each file of a set is compared by content.
-pub(super) fn choose_limit(total_bytes: u64) -> u64 {
+pub(crate) fn choose_limit(total_bytes: u64) -> u64 {
     if total_bytes <= MAX_SET_BYTES {
         MAX_COMPARED_BYTES
     } else {

@@ -20,7 +20,7 @@ use serde::Serialize;
 use super::memory::Memory;
 use crate::{
     follow::{PROGRAM_PREFIX, fingerprint::read_path},
-    observe::{ObservedFiles, StartFacts, Surroundings, describe_variables},
+    observe::{ObservedFiles, StartFacts, Surroundings},
     sources::{FileSearch, OwnOutputs, RemovedFiles},
 };
 
@@ -183,17 +183,14 @@ impl RunInspector {
             .map(explain)
             .chain(named)
             .collect();
-        let changed = record.environment.and_then(|id| {
-            self.files
-                .list_changed_variables(id, record.is_fully_observed())
-        });
-        for variable in changed.unwrap_or_default() {
+        if let Some(cause) = self
+            .files
+            .find_changed_variables(record.environment, record.is_fully_observed())
+        {
             paths.push(ExplainedPath {
                 usage: PathUse::LookedUp,
-                path: RawText([b"$", &variable.0.0[..]].concat()),
-                changes: Vec::from_iter(
-                    describe_variables(&[variable]).map(|cause| cause.describe(false)),
-                ),
+                path: "variables".into(),
+                changes: vec![cause.describe(false)],
             });
         }
 
@@ -221,10 +218,7 @@ impl RunInspector {
                 && !pieces::pattern::is_pattern(&seen.path.0)
                 && !seen.path.0.starts_with(PROGRAM_PREFIX);
             let cause = match seen.change {
-                Change::Unexplained => Some(Cause {
-                    kind: CauseKind::ChangedMeanwhile,
-                    path: seen.path.clone(),
-                }),
+                Change::Unexplained => Some(Cause::new(CauseKind::ChangedMeanwhile, &seen.path)),
                 _ => seen
                     .state
                     .filter(|_| is_comparable)
@@ -245,14 +239,11 @@ impl RunInspector {
             Some(_) => CauseKind::Changed,
             None => CauseKind::Gone,
         };
-        Some(Cause {
-            kind,
-            path: path.clone(),
-        })
+        Some(Cause::new(kind, path))
     }
 
     /// Returns a reason for which the same command would run pieces again, or other pieces. Each step of a pipeline may
-    /// have search paths and variables of its own, so a variable counts only if both have it.
+    /// have search paths and variables of its own, so these do not count.
     pub fn find_change(mut self) -> Result<Option<Cause>> {
         self.files.skips_lookups = true;
 
@@ -267,7 +258,6 @@ impl RunInspector {
         }
 
         let mut unlisted = self.find_each_files()?;
-        let mut environments = HashSet::new();
         for state in self.folder.open_data()?.read_pieces() {
             let PieceState {
                 listed,
@@ -277,19 +267,6 @@ impl RunInspector {
                 continue;
             };
             unlisted.remove(listed.piece.value());
-
-            if let Some(id) = record.environment
-                && environments.insert(id)
-            {
-                let mut changed = self
-                    .files
-                    .list_changed_variables(id, true)
-                    .unwrap_or_default();
-                changed.retain(|(_, is_in_both)| *is_in_both);
-                if let Some(cause) = describe_variables(&changed) {
-                    return Ok(Some(cause));
-                }
-            }
 
             let observed = record
                 .observed

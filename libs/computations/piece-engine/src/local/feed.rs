@@ -114,7 +114,7 @@ impl GrowingFeed<'_> {
                 .earlier
                 .find_all(listed.id)
                 .during("read the journal")?;
-            let decisions = self.planner.add_piece(listed, earlier, pool.files);
+            let decisions = self.planner.add_piece(listed, earlier, pool.files)?;
             pool.add_notes(self.planner.describe_changed_variables());
             self.add_decisions(pool, decisions)?;
         }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use pieces::{
-    Change, ListedPiece, Record, Result, SeenPath, Start, Usage,
+    Change, ListedPiece, RawText, Record, Result, SeenPath, Usage,
     local::RunFolder,
     observed::{Observation, SetId},
     plan::{Cause, FileView, ObservationCheck},
@@ -16,7 +16,7 @@ use pieces::{
 
 use super::{
     LocalPaths,
-    folder_files::{FolderEdits, FolderFiles, remove_matches},
+    folder_files::{FolderEdits, FolderFiles, StartBasis, remove_matches},
 };
 use crate::{follow::Follower, observe::ObservedFiles, sources::OwnOutputs};
 
@@ -29,6 +29,7 @@ pub(super) struct StartFiles<'f> {
     exempt: HashSet<PathBuf>,
     /// True if a notebook has started the run, and its name is not known.
     is_in_unknown_notebook: bool,
+    basis: StartBasis,
     edits: FolderEdits,
     /// True once a result of this start depends on the paths that its command names.
     relies_on_names: AtomicBool,
@@ -40,7 +41,7 @@ impl<'f> StartFiles<'f> {
         observed: ObservedFiles,
         own: &'f OwnOutputs,
         paths: &LocalPaths,
-        no_observe: bool,
+        basis: StartBasis,
     ) -> Self {
         // Jupyter gives a path from its own folder, or an absolute one.
         let session = std::env::var_os("JPY_SESSION_NAME").map(PathBuf::from);
@@ -65,8 +66,9 @@ impl<'f> StartFiles<'f> {
             own,
             is_in_unknown_notebook: is_in_kernel && notebook.is_none(),
             exempt,
+            basis,
             edits: FolderEdits::default(),
-            relies_on_names: no_observe.into(),
+            relies_on_names: AtomicBool::default(),
         }
     }
 
@@ -87,14 +89,14 @@ impl<'f> StartFiles<'f> {
         known: &mut FolderFiles,
         idle_since: u64,
         folder: &RunFolder,
-        start: Start,
     ) -> Result<()> {
         let is_exempt = |path: &Path| self.is_exempt(path);
-        let mut changed = known.update(self.own, &is_exempt);
-        changed.retain(|_, change| change.time >= idle_since);
+        let mut changed = known.update(self.own, &is_exempt, idle_since);
+        let last = std::mem::replace(&mut known.latest, self.basis);
 
         // These repeat only the pieces that name them.
         if !changed.is_empty()
+            && last.signature == self.basis.signature
             && let Ok(data) = folder.open_data()
         {
             let mut remove = |seen: Vec<SeenPath>| {
@@ -113,16 +115,22 @@ impl<'f> StartFiles<'f> {
             remove(seen);
         }
 
-        known.add_edits(changed, start);
-        self.edits = known.list_edits(&|path| path.ancestors().any(is_exempt));
+        known.add_edits(changed);
+        let is_other = |other: &StartBasis| {
+            let variables = self
+                .observed
+                .find_changed_variables(Some(other.environment), false);
+            other.signature != self.basis.signature || variables.is_some()
+        };
+        self.edits = known.list_edits(&|path| path.ancestors().any(is_exempt), is_other);
         Ok(())
     }
 
     /// Reads the working folder as the pieces have left it so far.
     pub fn read_folder(&self, known: &mut Option<FolderFiles>) {
-        known
-            .get_or_insert_default()
-            .update(self.own, &|path| self.is_exempt(path));
+        let known = known.get_or_insert_default();
+        known.latest = self.basis;
+        known.update(self.own, &|path| self.is_exempt(path), u64::MAX);
     }
 
     pub fn note_unobserved(&self) {
@@ -190,6 +198,14 @@ impl FileView for StartFiles<'_> {
             return variables;
         }
         self.edits.find(record)
+    }
+
+    fn find_edited_input(&self, record: &Record) -> Option<(RawText, Cause)> {
+        let observed = record.observed.as_ref()?;
+        let cause = self
+            .observed
+            .find_changed_variables(record.environment, true)?;
+        Some((self.observed.find_edited_input(observed)?, cause))
     }
 
     fn environment(&self) -> Option<SetId> {

@@ -3,11 +3,17 @@
 //! A change during a start counts as the work of its pieces. A change between two starts is an *edit*, which outdates the
 //! unobserved results that began after the file was created.
 
-use std::{collections::BTreeMap, fs::Metadata, path::Path, time::UNIX_EPOCH};
+use std::{
+    collections::BTreeMap,
+    fs::{File, Metadata},
+    path::Path,
+    time::UNIX_EPOCH,
+};
 
 use pieces::{
     Fingerprint, RawText, Record, Start,
     format::format_count,
+    observed::SetId,
     pattern::{PathPattern, is_pattern},
     plan::{Cause, CauseKind},
     template::names::remove_dots,
@@ -16,17 +22,19 @@ use serde::{Deserialize, Serialize};
 use walkdir::{DirEntry, WalkDir};
 
 use crate::{
-    follow::fingerprint::{describe_attributes, read_change_time, read_file},
+    follow::fingerprint::{
+        choose_limit, describe_attributes, hash_bytes, read_change_time, read_file, stamp_file,
+    },
     observe::is_incidental_entry,
     sources::OwnOutputs,
 };
 
 /// Maximum number of files. In a larger folder, no unobserved result is reused.
 const MAX_FILES: usize = 200_000;
-/// The files nearest to the working folder are compared by content, up to these limits. For the others, a new
-/// modification time is an edit.
+/// Number of files nearest to the working folder that are compared by content. For the others, a new time is an edit.
 const MAX_READ_FILES: usize = 2_000;
-const MAX_READ_BYTES: u64 = 256 << 10;
+/// Maximum number of starts of which it is remembered that their pieces have overwritten files.
+const MAX_OVERWRITES: usize = 100;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct FolderFile {
@@ -35,11 +43,13 @@ struct FolderFile {
     state: Fingerprint,
 }
 
-/// A change of a known file.
-pub(super) struct FileChange {
-    created: Start,
-    /// In microseconds since 1970; the maximum for a deletion, whose time is not known.
-    pub time: u64,
+/// What the pieces of a start have run with.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(super) struct StartBasis {
+    pub start: Start,
+    /// Hash of the signature.
+    pub signature: u64,
+    pub environment: SetId,
 }
 
 /// What a run with unobserved pieces remembers of its working folder.
@@ -49,6 +59,9 @@ pub(super) struct FolderFiles {
     files: BTreeMap<RawText, FolderFile>,
     /// For each edited or deleted file, when it was created, and the latest start that has found an edit.
     edits: BTreeMap<RawText, (Start, Start)>,
+    pub latest: StartBasis,
+    /// The starts whose pieces have overwritten a file, each with one. It may be the output of an earlier result.
+    overwrites: Vec<(StartBasis, RawText)>,
     #[serde(skip)]
     is_too_large: bool,
 }
@@ -57,105 +70,124 @@ pub(super) struct FolderFiles {
 #[derive(Default)]
 pub(super) struct FolderEdits {
     /// For each start that has found edits, the oldest of these files with the time of its creation.
-    periods: BTreeMap<Start, (Start, RawText)>,
-    is_too_large: bool,
+    periods: BTreeMap<Start, (Start, Cause)>,
 }
 
 impl FolderFiles {
-    /// Reads the folder, without the paths that `is_exempt` accepts. Returns the known files that differ.
+    /// Reads the folder, without the paths that `is_exempt` accepts. The changes before `idle_since`, in microseconds since
+    /// 1970, are the work of the latest start. Returns the other changed files, each with the time of its creation.
     pub fn update(
         &mut self,
         own: &OwnOutputs,
         is_exempt: &dyn Fn(&Path) -> bool,
-    ) -> BTreeMap<RawText, FileChange> {
+        idle_since: u64,
+    ) -> BTreeMap<RawText, Start> {
+        let mut changed = BTreeMap::new();
         let mut found = list_files(own, is_exempt);
         self.is_too_large = found.len() > MAX_FILES;
         if self.is_too_large {
-            return BTreeMap::new();
+            return changed;
         }
 
         found.sort_by_key(|(path, _)| path.as_path().components().count());
+        let limit = choose_limit(
+            found
+                .iter()
+                .take(MAX_READ_FILES)
+                .map(|(_, about)| about.len())
+                .sum(),
+        );
         let mut earlier = std::mem::take(&mut self.files);
-        let mut changed = BTreeMap::new();
         for (position, (path, about)) in found.into_iter().enumerate() {
             let known = earlier.remove(&path);
-            let file = read_state(&path, &about, known.as_ref(), position < MAX_READ_FILES);
-            if known.is_some_and(|known| known.state.identify() != file.state.identify()) {
-                let time = read_change_time((&about).into());
-                changed.insert(
-                    path.clone(),
-                    FileChange {
-                        created: file.created,
-                        time,
-                    },
-                );
+            let state = match known.as_ref().map(|known| known.state) {
+                Some(state) if state.stamp == stamp_file(&about) && !state.is_recent => state,
+                _ if position < MAX_READ_FILES => read_file(path.as_path(), &about, None, limit),
+                _ => describe_attributes((&about).into()),
+            };
+
+            let created = known
+                .as_ref()
+                .map_or_else(|| read_birth(&about), |known| known.created);
+            if let Some(known) = known
+                && known.state.identify() != state.identify()
+            {
+                if read_change_time((&about).into()) >= idle_since {
+                    changed.insert(path.clone(), created);
+                } else {
+                    self.note_overwrite(&path, known.state);
+                }
             }
-            self.files.insert(path, file);
+            self.files.insert(path, FolderFile { created, state });
         }
 
-        for (path, file) in earlier {
-            if path.as_path().exists() {
-                // It is exempt only at this start.
-                self.files.insert(path, file);
-            } else {
-                changed.insert(
-                    path,
-                    FileChange {
-                        created: file.created,
-                        time: u64::MAX,
-                    },
-                );
-            }
-        }
+        // The files that still exist are exempt only at this start.
+        self.files
+            .extend(earlier.extract_if(.., |path, _| path.as_path().exists()));
+        changed.extend(earlier.into_iter().map(|(path, file)| (path, file.created)));
         changed
     }
 
-    /// Notes changes as edits that a start has found.
-    pub fn add_edits(&mut self, changed: BTreeMap<RawText, FileChange>, start: Start) {
-        self.edits.extend(
-            changed
-                .into_iter()
-                .map(|(path, change)| (path, (change.created, start))),
-        );
+    /// Notes a file that the latest start has changed, unless it has only appended to it.
+    fn note_overwrite(&mut self, path: &RawText, before: Fingerprint) {
+        let is_known = self
+            .overwrites
+            .last()
+            .is_some_and(|(basis, _)| basis.start == self.latest.start);
+        let read_beginning = || hash_bytes(File::open(path.as_path())?, before.bytes);
+        if !is_known
+            && !(before.bytes > 0 && read_beginning().is_ok_and(|hash| hash == before.content))
+        {
+            self.overwrites.push((self.latest, path.clone()));
+            self.overwrites
+                .drain(..self.overwrites.len().saturating_sub(MAX_OVERWRITES));
+        }
     }
 
-    pub fn list_edits(&self, is_exempt: &dyn Fn(&Path) -> bool) -> FolderEdits {
-        let mut periods = BTreeMap::new();
-        for (path, (created, found)) in self
+    /// Notes the result of [`FolderFiles::update`] as edits that the latest start has found.
+    pub fn add_edits(&mut self, changed: BTreeMap<RawText, Start>) {
+        for (path, created) in changed {
+            self.edits.entry(path).or_insert((created, 0)).1 = self.latest.start;
+        }
+    }
+
+    /// `is_other` returns true for a start that differs from this one in its command or its variables.
+    pub fn list_edits(
+        &self,
+        is_exempt: &dyn Fn(&Path) -> bool,
+        is_other: impl Fn(&StartBasis) -> bool,
+    ) -> FolderEdits {
+        let edits = self
             .edits
             .iter()
-            .filter(|(path, _)| !is_exempt(path.as_path()))
-        {
-            let oldest = periods.entry(*found).or_insert((*created, path.clone()));
-            if *created < oldest.0 {
-                *oldest = (*created, path.clone());
+            .map(|(path, (created, found))| (*found, *created, CauseKind::Edited, path));
+        let overwrites = self.overwrites.iter().filter(|(basis, _)| is_other(basis));
+        let overwrites =
+            overwrites.map(|(basis, path)| (basis.start, 0, CauseKind::OutputChanged, path));
+
+        let mut periods: BTreeMap<Start, (Start, Cause)> = BTreeMap::new();
+        for (found, created, kind, path) in edits.chain(overwrites) {
+            if !is_exempt(path.as_path())
+                && periods.get(&found).is_none_or(|oldest| created < oldest.0)
+            {
+                periods.insert(found, (created, Cause::new(kind, path)));
             }
         }
-        FolderEdits {
-            periods,
-            is_too_large: self.is_too_large,
+
+        if self.is_too_large {
+            let path = format_count(MAX_FILES as u64, "file").as_str().into();
+            periods.insert(Start::MAX, (0, Cause::new(CauseKind::LargeFolder, &path)));
         }
+        FolderEdits { periods }
     }
 }
 
 impl FolderEdits {
     /// Returns an edit that has outdated a result that was not fully observed.
     pub fn find(&self, record: &Record) -> Option<Cause> {
-        if self.is_too_large {
-            let path = format_count(MAX_FILES as u64, "file").as_str().into();
-            return Some(Cause {
-                kind: CauseKind::LargeFolder,
-                path,
-            });
-        }
-
         let start = record.start.max(record.kept_at);
         let mut later = self.periods.range(start + 1..).map(|(_, edit)| edit);
-        let (_, path) = later.rfind(|(created, _)| *created <= start)?;
-        Some(Cause {
-            kind: CauseKind::Edited,
-            path: path.clone(),
-        })
+        Some(later.rfind(|(created, _)| *created <= start)?.1.clone())
     }
 }
 
@@ -171,6 +203,7 @@ fn list_files(own: &OwnOutputs, is_exempt: &dyn Fn(&Path) -> bool) -> Vec<(RawTe
     };
     let entries = WalkDir::new(".")
         .min_depth(1)
+        .follow_links(true)
         .sort_by_file_name()
         .into_iter()
         .filter_entry(is_wanted);
@@ -184,40 +217,18 @@ fn list_files(own: &OwnOutputs, is_exempt: &dyn Fn(&Path) -> bool) -> Vec<(RawTe
     files.take(MAX_FILES + 1).collect()
 }
 
-fn read_state(
-    path: &RawText,
-    about: &Metadata,
-    known: Option<&FolderFile>,
-    may_read: bool,
-) -> FolderFile {
-    // A file stays compared in the way in which it was first.
-    let is_read = known.map_or(may_read, |known| known.state.modified == 0);
-    let state = if is_read && about.len() <= MAX_READ_BYTES {
-        read_file(
-            path.as_path(),
-            about,
-            known.map(|known| known.state),
-            MAX_READ_BYTES,
-        )
-    } else {
-        describe_attributes(about.into())
-    };
-
-    // An editor may replace the file, and not every disk knows when one was born.
+/// Returns the earliest known time at which a file existed. Not every disk knows when one was born.
+fn read_birth(about: &Metadata) -> Start {
     let changed = read_change_time(about.into()) / 1_000;
     let born = about
         .created()
         .ok()
         .and_then(|time| time.duration_since(UNIX_EPOCH).ok());
-    let born = born.map_or(changed, |time| changed.min(time.as_millis() as u64));
-    FolderFile {
-        created: known.map_or(born, |known| known.created),
-        state,
-    }
+    born.map_or(changed, |time| changed.min(time.as_millis() as u64))
 }
 
 /// Removes a file, the files in a folder, or the matches of a pattern.
-pub(super) fn remove_matches(paths: &mut BTreeMap<RawText, FileChange>, named: &RawText) {
+pub(super) fn remove_matches(paths: &mut BTreeMap<RawText, Start>, named: &RawText) {
     let pattern = if is_pattern(&named.0) {
         PathPattern::parse(&named.0, false)
     } else {
@@ -230,7 +241,7 @@ pub(super) fn remove_matches(paths: &mut BTreeMap<RawText, FileChange>, named: &
         .unwrap_or_default();
     let end = RawText([beginning, &[u8::MAX]].concat());
 
-    let is_match = |path: &RawText, _: &mut FileChange| match &pattern {
+    let is_match = |path: &RawText, _: &mut Start| match &pattern {
         Some(pattern) => pattern.matches(path.as_path()),
         None => !beginning.is_empty() && path.as_path().starts_with(named.as_path()),
     };

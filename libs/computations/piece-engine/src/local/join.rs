@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use pieces::{
-    ListedPiece, PieceId, Record, Result, SeenPath, Template, hash_value,
+    ListedPiece, PieceId, Record, Result, SeenPath, Signature, Template, hash_value,
     local::LocalData,
     plan::{FileView as _, Writers},
 };
@@ -18,10 +18,13 @@ use crate::{
 
 /// Runs `--join`, unless an earlier start ran it with the same results and files. Returns false if the run was stopped.
 pub(super) fn join_pieces(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result<bool> {
-    let stamp = pool
-        .tracker
-        .lock()
-        .stamp_join(hash_value(&pool.context.run.options.join));
+    // Before stored format 8, the variables of the command stood in place of the empty list.
+    let mut signature = Signature::default();
+    signature.add(
+        Signature::COMMAND,
+        &(&pool.context.run.options.join, &[0; 0][..]),
+    );
+    let stamp = pool.tracker.lock().stamp_join(hash_value(&signature));
     let read_named = |earlier: &[_]| read_named(pool, template, earlier);
     let record = match find_joined(
         data.list_joins()?,

@@ -16,6 +16,7 @@ use rustix::fs::OFlags;
 use super::{
     LocalRun,
     files::StartFiles,
+    folder_files::StartBasis,
     memory::{Memory, StartSettings},
     pool::PlannedStart,
     run::LocalPieces,
@@ -126,15 +127,17 @@ impl LocalRun {
             planner = planner.within_observer();
         }
 
-        let mut files = StartFiles::new(
-            follower,
-            observed,
-            &self.own_outputs,
-            &self.paths,
-            options.no_observe,
-        );
+        let basis = StartBasis {
+            start,
+            signature: hash_value(&basis.signature),
+            environment: observed.environment(),
+        };
+        let mut files = StartFiles::new(follower, observed, &self.own_outputs, &self.paths, basis);
+        if options.no_observe {
+            files.note_unobserved();
+        }
         if let Some(known) = &mut memory.folder_files {
-            files.find_edits(known, idle_since, folder, start)?;
+            files.find_edits(known, idle_since, folder)?;
         }
         Ok((
             Opening {

@@ -15,6 +15,7 @@ use super::{
     ObservedFiles,
     examine::{Finding, MAX_SET_CHANGES},
     modules::ImportedNames,
+    origins::Staleness,
     value_paths::ValueTexts,
 };
 
@@ -63,10 +64,7 @@ impl ObservedFiles {
                 Finding::NewModule(path)
                     if self.would_import(&path, piece, observation, memory) =>
                 {
-                    Cause {
-                        kind: CauseKind::Appeared,
-                        path,
-                    }
+                    Cause::new(CauseKind::Appeared, &path)
                 }
                 Finding::NewModule(_) => continue,
                 remark => {
@@ -124,7 +122,7 @@ impl ObservedFiles {
             Finding::LostLog(path) => self.add_note("lost log", || {
                 format!("warning: {}", describe_lost_log(&path))
             }),
-            Finding::Outdated(file) => self.note_outdated(&file),
+            Finding::Outdated(path, staleness) => self.note_outdated(&path, &staleness),
             Finding::Remark(topic, note) => self.add_note(topic, || note),
             Finding::Change(_) | Finding::NewModule(_) => {}
         }
@@ -150,10 +148,9 @@ impl ObservedFiles {
                 .would_import(&path, piece, observation, memory)
                 .then(|| format!("{path} is new")),
             Finding::LostLog(path) => Some(describe_lost_log(&path)),
-            Finding::Outdated(file) => Some(format!(
-                "{} is outdated, because {}",
-                file.path,
-                file.staleness.cause.describe(false)
+            Finding::Outdated(path, Staleness { cause, .. }) => Some(format!(
+                "{path} is outdated, because {}",
+                cause.describe(false)
             )),
             Finding::Remark(_, note) => Some(note.trim_start_matches("warning: ").to_owned()),
         };
@@ -197,7 +194,7 @@ impl ObservedFiles {
                 let count = match finding {
                     Finding::Change(_) => &mut counts[0],
                     Finding::LostLog(_) => &mut counts[1],
-                    Finding::Outdated(_) => &mut counts[2],
+                    Finding::Outdated(..) => &mut counts[2],
                     Finding::Remark(..) => &mut counts[3],
                     Finding::NewModule(_) => return true,
                 };

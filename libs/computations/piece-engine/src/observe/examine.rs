@@ -15,7 +15,7 @@ pub(super) use self::folders::FolderVerdict;
 use super::{
     ObservedFiles,
     links::hash_link,
-    origins::{OWN_RUN, OutdatedFile},
+    origins::{OWN_RUN, Staleness},
     places::{is_named_log, is_sqlite_log},
     states::{MAX_INSPECTED_BYTES, read_stat},
 };
@@ -42,7 +42,7 @@ pub(super) enum Finding {
     /// This file is gone, to which the piece has added.
     LostLog(RawText),
     /// The file is unchanged, but its origin is not.
-    Outdated(OutdatedFile),
+    Outdated(RawText, Staleness),
     /// A finding that makes no piece run again, with its topic.
     Remark(&'static str, String),
 }
@@ -92,10 +92,7 @@ impl Viewer {
 }
 
 fn change(kind: CauseKind, path: &RawText) -> Finding {
-    Finding::Change(Cause {
-        kind,
-        path: path.clone(),
-    })
+    Finding::Change(Cause::new(kind, path))
 }
 
 impl ObservedFiles {
@@ -209,6 +206,9 @@ impl ObservedFiles {
         if path.as_path().exists() {
             return self.is_made_again(path).then_some(CauseKind::OutputChanged);
         } else if !is_named_log(path) && !self.was_removed(path) {
+            if self.writes.lock().is_read_by_writers(path) {
+                return Some(CauseKind::OutputGone);
+            }
             findings.push(Finding::LostLog(path.clone()));
         }
         None
@@ -240,45 +240,44 @@ impl ObservedFiles {
         } else {
             PathState::Missing
         };
-        let compare = |before: &Fingerprint,
-                       limit,
-                       wrap: fn(Fingerprint) -> PathState,
-                       [gone, changed]: [CauseKind; 2]| {
-            match read(Some(*before), limit) {
-                None => (Some(gone), other.clone()),
-                Some(now) if now.identify() == before.identify() => (None, wrap(now)),
-                Some(now) if now.content == before.content => (Some(CauseKind::Touched), wrap(now)),
-                Some(now) => (Some(changed), wrap(now)),
-            }
+        let limit = if matches!(state, PathState::Inspected(_)) {
+            MAX_INSPECTED_BYTES
+        } else {
+            MAX_COMPARED_BYTES
         };
-        let of_input = [CauseKind::Gone, CauseKind::Changed];
+        let [gone, changed] = if state.is_write() {
+            [CauseKind::OutputGone, CauseKind::OutputChanged]
+        } else {
+            [CauseKind::Gone, CauseKind::Changed]
+        };
+        let compare = |before: &Fingerprint, wrap: fn(Fingerprint) -> PathState| match read(
+            Some(*before),
+            limit,
+        ) {
+            None => (Some(gone), other.clone()),
+            Some(now) if now.identify() == before.identify() => (None, wrap(now)),
+            Some(now) if now.content == before.content => (Some(CauseKind::Touched), wrap(now)),
+            Some(now) => (Some(changed), wrap(now)),
+        };
+
         let (kind, now) = match state {
-            PathState::Read(before) => {
-                compare(before, MAX_COMPARED_BYTES, PathState::Read, of_input)
+            PathState::Read(before) => compare(before, PathState::Read),
+            PathState::Inspected(before) => compare(before, PathState::Inspected),
+            PathState::Output(before) => compare(before, PathState::Output),
+            // Records before stored format 8 lack the content.
+            PathState::System(before) if before.stamp == 0 => {
+                (None, compare(before, PathState::System).1)
             }
-            PathState::Inspected(before) => {
-                compare(before, MAX_INSPECTED_BYTES, PathState::Inspected, of_input)
-            }
-            PathState::System(before) => {
-                compare(before, MAX_COMPARED_BYTES, PathState::System, of_input)
-            }
+            PathState::System(before) => compare(before, PathState::System),
             PathState::Cached(before) if !is_file => {
                 return self
                     .was_outdated(viewer, path, before.stamp)
-                    .then_some((Some(CauseKind::Gone), other));
+                    .then_some((Some(gone), other));
             }
             PathState::Cached(_) if self.writes.lock().is_scratch(path) => return None,
-            PathState::Cached(before) => {
-                compare(before, MAX_COMPARED_BYTES, PathState::Cached, of_input)
-            }
-            PathState::Output(before) => compare(
-                before,
-                MAX_COMPARED_BYTES,
-                PathState::Output,
-                [CauseKind::OutputGone, CauseKind::OutputChanged],
-            ),
+            PathState::Cached(before) => compare(before, PathState::Cached),
             PathState::Outdated(before) | PathState::Unconfirmed(before) => {
-                let Some(now) = read(Some(*before), MAX_COMPARED_BYTES) else {
+                let Some(now) = read(Some(*before), limit) else {
                     return Some((Some(CauseKind::Gone), other));
                 };
                 let is_same = now.identify() == before.identify()
@@ -294,7 +293,7 @@ impl ObservedFiles {
             }
             PathState::Disturbed => (
                 Some(CauseKind::ChangedMeanwhile),
-                read(None, MAX_COMPARED_BYTES).map_or(other, PathState::Read),
+                read(None, limit).map_or(other, PathState::Read),
             ),
             PathState::OutputFolder => {
                 ((!is_folder).then_some(CauseKind::OutputGone), state.clone())
@@ -302,7 +301,7 @@ impl ObservedFiles {
             PathState::Removed => (stat.map(|_| CauseKind::Appeared), state.clone()),
             PathState::Missing => (
                 stat.map(|_| CauseKind::Appeared),
-                read(None, MAX_COMPARED_BYTES).map_or(other, PathState::Read),
+                read(None, limit).map_or(other, PathState::Read),
             ),
             _ => ((other != *state).then_some(CauseKind::Gone), other),
         };
@@ -318,8 +317,7 @@ impl ObservedFiles {
         let is_excused = match writes.find_log(path) {
             // A piece that has only read a log depends on the lines that others add to it.
             Some(Some(left)) if is_file && !state.is_write() => {
-                read(Some(left), MAX_COMPARED_BYTES).map(Fingerprint::identify)
-                    == Some(left.identify())
+                read(Some(left), limit).map(Fingerprint::identify) == Some(left.identify())
             }
             Some(_) => {
                 is_file || !matches!(state, PathState::Read(_)) || writes.is_read_by_writers(path)

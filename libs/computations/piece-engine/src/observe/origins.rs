@@ -31,7 +31,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub(super) use self::{
     carriers::{Carrier, Execution},
-    staleness::OutdatedFile,
+    staleness::Staleness,
     verdicts::Verdicts,
     versions::WrittenFile,
 };

@@ -294,7 +294,7 @@ impl<'f> Recorder<'f> {
             found: ReadUses::new(trace.blind_spot),
         }
         .read_all(&trace.files);
-        found.has_connected = trace.has_connected;
+        found.keeps_caches |= trace.has_connected;
         if trace.has_forgotten_folders {
             self.listed.clear();
         }

@@ -243,6 +243,12 @@ impl UseReader<'_, '_> {
         self.found.add(self.order, ObservedPath(path, state));
     }
 
+    fn read_state(&self, used: &FileUse, stat: FileStat) -> Fingerprint {
+        self.files
+            .states
+            .read(&used.path, stat, None, MAX_COMPARED_BYTES)
+    }
+
     /// Adds the search in `PATH` that an access begins, and what a program needs without a call of its own.
     fn read_lookups(&mut self, used: &FileUse) {
         let ObservedFiles {
@@ -343,10 +349,7 @@ impl UseReader<'_, '_> {
                     stat.kind == FileKind::File && used.has_any(&[Access::Read, Access::Run])
                 });
                 if let Some(stat) = read {
-                    let state = self
-                        .files
-                        .states
-                        .read(&used.path, stat, None, MAX_COMPARED_BYTES);
+                    let state = self.read_state(used, stat);
                     self.add(name(), PathState::System(state));
                 }
             }
@@ -531,18 +534,8 @@ impl UseReader<'_, '_> {
                 return self.add(name, PathState::Cached(describe_stamp(stat)));
             }
             None => PathState::Disturbed,
-            Some(now) if class == PathClass::Cache => PathState::Cached(self.files.states.read(
-                &used.path,
-                now,
-                None,
-                MAX_COMPARED_BYTES,
-            )),
-            Some(now) if is_read => PathState::Read(self.files.states.read(
-                &used.path,
-                now,
-                None,
-                MAX_COMPARED_BYTES,
-            )),
+            Some(now) if class == PathClass::Cache => PathState::Cached(self.read_state(used, now)),
+            Some(now) if is_read => PathState::Read(self.read_state(used, now)),
             // The piece may report the time of its own file.
             Some(now)
                 if is_glanced && self.named.contains(&used.path) && (self.has_value)(&name) =>

@@ -22,7 +22,7 @@ use super::{ObservedFiles, lookups::list_lookup_variables, places::Places};
 
 const INCIDENTAL_VARIABLES: &str = include_str!("incidental_variables.txt");
 /// Maximum number of changed variables that a reason names.
-const MAX_NAMED_VARIABLES: usize = 10;
+const MAX_NAMED_VARIABLES: usize = 30;
 
 /// Random bytes in each hash of a value, so that no prepared table reveals it, and no two runs show equal values.
 pub(crate) type VariableKey = [u8; 16];
@@ -44,18 +44,21 @@ pub(super) fn hash_variable(key: VariableKey, value: &OsStr, places: &Places) ->
 }
 
 fn is_incidental(name: &[u8], value: &[u8]) -> bool {
-    let lines = INCIDENTAL_VARIABLES
-        .lines()
-        .filter(|line| !line.starts_with('#'));
-    lines
-        .flat_map(str::split_whitespace)
-        .any(|pattern| match pattern.split_once('=') {
-            Some((own, beginning)) => {
-                own.as_bytes() == name && value.starts_with(beginning.as_bytes())
-            }
-            None if pattern.contains('*') => matches_part(pattern.as_bytes(), name),
-            None => pattern.as_bytes() == name,
-        })
+    let assignment = [name, b"=", value].concat();
+    let lines = INCIDENTAL_VARIABLES.lines();
+    let patterns = lines
+        .filter(|line| !line.starts_with('#'))
+        .flat_map(str::split_whitespace);
+
+    // Comparing the first letters saves most of the time.
+    patterns.map(str::as_bytes).any(|pattern| {
+        let text = if pattern.contains(&b'=') {
+            &assignment
+        } else {
+            name
+        };
+        (pattern[0] == b'*' || text.starts_with(&pattern[..1])) && matches_part(pattern, text)
+    })
 }
 
 impl Environment {
@@ -106,36 +109,8 @@ impl ObservedFiles {
         ))
     }
 
-    /// Returns the variables that differ from an earlier set, each with true if it is set in both. A fully observed piece
-    /// lists the search paths that it has used, so they are left out.
-    pub fn list_changed_variables(
-        &self,
-        earlier: SetId,
-        is_observed: bool,
-    ) -> Option<Vec<(RawText, bool)>> {
-        let earlier = self.sets.lock().find(earlier)?;
-        let mut now = self.environment.hashes.clone();
-        let mut changed = vec![];
-        for ObservedPath(name, state) in &earlier.paths {
-            let hash = now.remove(name);
-            if hash.map(PathState::Variable).as_ref() != Some(state) {
-                changed.push((name.clone(), hash.is_some()));
-            }
-        }
-        changed.extend(now.into_keys().map(|name| (name, false)));
-
-        changed.retain(|(name, _)| {
-            let name = name.to_string();
-            let is_listed = is_observed && list_lookup_variables().any(|lookup| lookup == name);
-            !is_listed
-                && !self.environment.given.contains(&name)
-                && !self.is_ignored(Path::new(&name))
-        });
-        changed.sort_unstable();
-        Some(changed)
-    }
-
-    /// Returns the same as a reason to run a piece again.
+    /// Compares the variables with an earlier set. A fully observed piece lists the search paths that it has used, so they
+    /// are left out.
     pub fn find_changed_variables(
         &self,
         earlier: Option<SetId>,
@@ -145,31 +120,42 @@ impl ObservedFiles {
             return Some(Cause::without_path(CauseKind::UnknownVariables));
         };
 
-        let compare = || match self.list_changed_variables(earlier, is_observed) {
-            Some(changed) => describe_variables(&changed),
-            None => Some(Cause::without_path(CauseKind::Unrecorded)),
-        };
         let mut changes = self.environment.changes.lock();
         changes
             .entry((earlier, is_observed))
-            .or_insert_with(compare)
+            .or_insert_with(|| self.compare_variables(earlier, is_observed))
             .clone()
     }
-}
 
-/// Returns the reason for a list of changed variables, unless it is empty.
-pub(crate) fn describe_variables(changed: &[(RawText, bool)]) -> Option<Cause> {
-    let kind = match changed.len() {
-        0 => return None,
-        1 => CauseKind::Variable,
-        _ => CauseKind::Variables,
-    };
-    let names = changed
-        .iter()
-        .take(MAX_NAMED_VARIABLES)
-        .map(|(name, _)| name);
-    Some(Cause {
-        kind,
-        path: format_examples(names, changed.len()).as_str().into(),
-    })
+    fn compare_variables(&self, earlier: SetId, is_observed: bool) -> Option<Cause> {
+        let Some(earlier) = self.sets.lock().find(earlier) else {
+            return Some(Cause::without_path(CauseKind::Unrecorded));
+        };
+
+        let mut now = self.environment.hashes.clone();
+        let mut changed = BTreeSet::new();
+        for ObservedPath(name, state) in &earlier.paths {
+            if now.remove(name).map(PathState::Variable).as_ref() != Some(state) {
+                changed.insert(name.to_string());
+            }
+        }
+        changed.extend(now.keys().map(RawText::to_string));
+        changed.retain(|name| {
+            let is_listed = is_observed && list_lookup_variables().any(|lookup| lookup == name);
+            !is_listed
+                && !self.environment.given.contains(name)
+                && !self.is_ignored(Path::new(name))
+        });
+
+        let kind = match changed.len() {
+            0 => return None,
+            1 => CauseKind::Variable,
+            _ => CauseKind::Variables,
+        };
+        let names = format_examples(changed.iter().take(MAX_NAMED_VARIABLES), changed.len());
+        Some(Cause {
+            kind,
+            path: names.as_str().into(),
+        })
+    }
 }

@@ -143,6 +143,11 @@ impl Writes {
         !users.is_fresh
     }
 
+    pub fn is_written_by_join(&self, path: &RawText) -> bool {
+        let users = self.users.get(&identify(path));
+        users.is_some_and(|users| users.writer == Some(PieceId::JOIN.to_number()))
+    }
+
     pub fn is_scratch(&self, path: &RawText) -> bool {
         self.memory.scratch.contains(&identify(path))
     }

@@ -1,7 +1,9 @@
 //! Decides whether one of the earlier records of a piece, or of `--join`, still counts.
 
+use std::cmp::Reverse;
+
 use pieces::{
-    ListedPiece, PieceId, PieceInput, Record, Reuse, RunOptions, SeenPath,
+    Error, ListedPiece, PieceId, PieceInput, Record, Reuse, RunOptions, SeenPath,
     plan::{Cause, CauseKind, FileView, ObservationCheck, Writers},
 };
 
@@ -16,18 +18,28 @@ impl Planner {
         listed: &ListedPiece,
         earlier: Vec<Record>,
         files: &dyn FileView,
-    ) -> Decision {
-        earlier
-            .first()
-            .iter()
-            .for_each(|record| self.writers.remember(record));
+    ) -> pieces::Result<Decision> {
+        if let Some(record) = earlier.first() {
+            self.writers.remember(record);
+        }
+
         let newest = earlier.iter().find(|record| record.edition == self.edition);
         let has_failed = newest.is_some_and(|newest| !newest.is_success());
         let mut cause = has_failed.then(|| Cause::without_path(CauseKind::Failed));
         let mut successes: Vec<Record> = earlier.into_iter().filter(Record::is_success).collect();
-        let is_donated = |record: &Record| {
-            Some(record.edition) == self.donor && !self.history.is_discredited(record.start)
-        };
+        successes.retain(|record| !self.history.is_repeated(record));
+        if successes
+            .extract_if(.., |record| self.history.is_discredited(record.start))
+            .count()
+            > 0
+        {
+            cause = Some(Cause::without_path(CauseKind::Failed));
+        }
+
+        let edited = successes
+            .first()
+            .and_then(|record| files.find_edited_input(record));
+        let is_donated = |record: &Record| Some(record.edition) == self.donor;
         let own = successes
             .iter()
             .position(|record| record.edition == self.edition);
@@ -37,24 +49,36 @@ impl Planner {
         successes.retain(|record| {
             record.edition != self.edition && self.history.may_adopt(record, self.edition)
         });
+        successes.sort_by_key(|record| Reverse(self.history.rank(record)));
+
         let first =
             first.map(|record| (record.edition != self.edition || self.keeps_edition, record));
-        for (is_kept, record) in first
-            .into_iter()
-            .chain(successes.into_iter().map(|record| (false, record)))
-        {
+        let others = successes.into_iter().map(|record| (false, record));
+        for (is_kept, record) in first.into_iter().chain(others) {
             match self.check_record(listed, record, is_kept, files) {
                 Ok(decision) => {
                     self.opening
                         .take_if(|_| std::mem::take(&mut self.is_explained));
-                    return decision;
+                    return Ok(decision);
                 }
                 Err(found) => _ = cause.get_or_insert(found),
             }
         }
+
+        if let Some((path, cause)) = edited
+            && self.reuse == Reuse::Unchanged
+        {
+            return Err(Error::invalid(
+                format!(
+                    "a piece would edit {path} a second time, because {}",
+                    cause.describe(false)
+                ),
+                "add --keep-results or --ignore with the variable; to edit again, restore the files first, or add --again",
+            ));
+        }
         self.causes
             .add(cause.unwrap_or(Cause::without_path(CauseKind::New)));
-        Decision::Run
+        Ok(Decision::Run)
     }
 
     /// With `is_of_kept_edition`, the record is a candidate only because of `--keep-results`.
@@ -66,10 +90,7 @@ impl Planner {
         files: &dyn FileView,
     ) -> Result<Decision, Cause> {
         if record.is_format1 && record.stamp != files.stamp_format1(listed) {
-            return Err(Cause {
-                kind: CauseKind::Format1,
-                path: listed.piece.value().clone(),
-            });
+            return Err(Cause::new(CauseKind::Format1, listed.piece.value()));
         } else if record.input_version != listed.input.as_ref().map_or(0, PieceInput::version) {
             return Err(Cause::without_path(CauseKind::InputChanged));
         } else if !self.ok_exits.contains(record.exit_code) {
@@ -191,11 +212,16 @@ pub fn find_joined(
         }
     }
 
+    let mut environment = record.environment;
     if let Some(cause) = files.find_change_around(&record) {
-        return Err(Some(cause));
+        if !options.keep_results {
+            return Err(Some(cause));
+        }
+        environment = files.environment();
     }
     Ok(Record {
         observed: renewed.map(Box::new).or(record.observed),
+        environment,
         ..record
     })
 }

@@ -64,7 +64,12 @@ impl Run {
                 .filter(|record| record.id == listed.id)
                 .cloned()
                 .collect();
-            let record = match planner.add_piece(listed.clone(), earlier, self).remove(0).1 {
+            let record = match planner
+                .add_piece(listed.clone(), earlier, self)
+                .expect("decided")
+                .remove(0)
+                .1
+            {
                 Decision::Reuse(record) | Decision::Refresh(record) => record,
                 Decision::Run => {
                     let ending = if piece < successes {

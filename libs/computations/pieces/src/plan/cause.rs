@@ -71,12 +71,15 @@ pub struct Cause {
 }
 
 impl Cause {
+    /// Returns a reason that concerns a path.
+    pub fn new(kind: CauseKind, path: &RawText) -> Self {
+        let path = path.clone();
+        Self { kind, path }
+    }
+
     /// Returns a reason that concerns no path.
     pub fn without_path(kind: CauseKind) -> Self {
-        Self {
-            kind,
-            path: RawText::default(),
-        }
+        Self::new(kind, &RawText::default())
     }
 
     /// Returns true if the piece wrote the path.

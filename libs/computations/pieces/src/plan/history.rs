@@ -10,7 +10,7 @@ use crate::{RawText, Record, Signature, Start, stored::is_default};
 /// Number of an edition. The results of format 1 have 0.
 pub type EditionId = u32;
 
-/// Maximum number of editions. The oldest incomplete one is dropped then, or else the oldest.
+/// Maximum number of editions. The oldest incomplete one is dropped then, or else the oldest, but never the latest.
 const MAX_EDITIONS: usize = 10;
 
 /// The results of one command with one state of its scripts and variables.
@@ -32,12 +32,20 @@ pub struct Edition {
     /// [Hash](Basis::variables) of the variables; 0 before stored format 8.
     #[serde(skip_serializing_if = "is_default")]
     variables: u64,
+    /// Latest start with `--again` and this signature. No older result counts.
+    #[serde(skip_serializing_if = "is_default")]
+    repeated: Start,
 }
 
 impl Edition {
+    /// Returns true for a local edition before stored format 8.
+    pub fn lacks_variables(&self, basis: &Basis) -> bool {
+        self.variables == 0 && basis.variables != 0
+    }
+
     /// Says what differs from the basis; `None` if its results count.
     pub fn explain_change(&self, basis: &Basis) -> Option<String> {
-        if self.variables == 0 && basis.variables != 0 {
+        if self.lacks_variables(basis) {
             return Some(Cause::without_path(CauseKind::UnknownVariables).describe(false));
         }
         basis.signature.explain_change(&self.signature)
@@ -137,11 +145,6 @@ impl History {
             .is_some_and(|edition| edition.variables != basis.variables)
     }
 
-    /// Returns true if only an earlier version of Marea has started the run, which has not recorded its variables.
-    pub fn lacks_variables(&self, basis: &Basis) -> bool {
-        basis.variables != 0 && self.editions.iter().all(|edition| edition.variables == 0)
-    }
-
     fn find(&self, id: EditionId) -> Option<&Edition> {
         self.editions.iter().find(|edition| edition.id == id)
     }
@@ -175,7 +178,7 @@ impl History {
             return false;
         };
 
-        let is_current = record.start >= self.repeated && !self.is_discredited(record.start);
+        let is_current = record.start >= self.repeated;
         let has_basis = if record.is_fully_observed() {
             other.settings == own.settings
         } else {
@@ -184,13 +187,27 @@ impl History {
         is_current && has_basis && own.settings.is_some()
     }
 
-    /// Notes a start with `--again`, and forgets the logs of its edition, which may have been wrong guesses.
-    pub fn begin_again(&mut self, id: EditionId, start: Start) {
+    /// Returns true if `--again` has replaced a result, maybe with other variables.
+    pub fn is_repeated(&self, record: &Record) -> bool {
+        self.find(record.edition)
+            .is_some_and(|edition| record.start < edition.repeated)
+    }
+
+    /// Returns a key that is higher for the records that are better to adopt: those of complete editions, then of recent ones.
+    pub fn rank(&self, record: &Record) -> Option<(bool, Start)> {
+        let edition = self.find(record.edition)?;
+        Some((edition.completed.is_some(), edition.used))
+    }
+
+    /// Notes a start with `--again`, and forgets the logs of its signature, which may have been wrong guesses.
+    pub fn begin_again(&mut self, basis: &Basis, start: Start) {
         self.repeated = start;
-        self.editions
-            .iter_mut()
-            .filter(|edition| edition.id == id)
-            .for_each(|edition| edition.logs.clear());
+        for edition in &mut self.editions {
+            if edition.signature == basis.signature {
+                edition.logs.clear();
+                edition.repeated = start;
+            }
+        }
     }
 
     /// Gives the chosen edition, or a new one, the signature of a start, and returns its number.
@@ -210,15 +227,24 @@ impl History {
             chosen.map_or(has_command(edition), |id| id == edition.id)
         });
         let Edition {
-            logs, completed, ..
+            logs,
+            completed,
+            repeated,
+            ..
         } = related.cloned().unwrap_or_default();
         self.last_id += EditionId::from(chosen.is_none());
         let id = chosen.unwrap_or(self.last_id);
         self.editions
             .retain(|edition| edition.id != id && with_results.contains(&edition.id));
         if self.editions.len() >= MAX_EDITIONS {
-            self.editions
-                .sort_unstable_by_key(|edition| (edition.completed.is_some(), edition.used));
+            let latest = self.editions.iter().map(|edition| edition.used).max();
+            self.editions.sort_unstable_by_key(|edition| {
+                (
+                    Some(edition.used) == latest,
+                    edition.completed.is_some(),
+                    edition.used,
+                )
+            });
             self.editions.remove(0);
         }
         let completed = chosen.and(completed);
@@ -230,6 +256,7 @@ impl History {
             logs,
             settings: basis.settings,
             variables: basis.variables,
+            repeated,
         });
         id
     }

@@ -21,7 +21,7 @@ use pieces::{
 };
 
 use super::{
-    OWN_RUN, OutdatedFile, Version, WrittenFile,
+    OWN_RUN, Version, WrittenFile,
     staleness::{Remedy, Staleness, describe_unknown_origin},
     verdicts::Verdict,
 };
@@ -29,6 +29,15 @@ use crate::observe::{ObservedFiles, examine::Viewer, hash_quickly, uses::ReadUse
 
 /// Inherited paths are stored as a set from this number on, so that no reader has to handle each of them.
 const MIN_INHERITED_SET: usize = 32;
+/// Number of letters and digits in a row from which a name contains a hash.
+const MIN_HASH_LENGTH: usize = 30;
+
+/// Returns true if a hash is in the name of a file or of its folder.
+fn has_hash(path: &RawText) -> bool {
+    let names = path.0.rsplit(|byte| *byte == b'/').take(2);
+    let mut words = names.flat_map(|name| name.split(|byte| !byte.is_ascii_alphanumeric()));
+    words.any(|word| word.len() >= MIN_HASH_LENGTH && word.iter().any(u8::is_ascii_digit))
+}
 
 /// A file that a piece has found, and that another execution may have written.
 pub(in crate::observe) struct Carrier {
@@ -41,8 +50,6 @@ pub(in crate::observe) struct Carrier {
     pub unchanged: Option<Fingerprint>,
     /// True if the piece has read its content.
     pub is_read: bool,
-    /// The process that has first read it, or else its attributes.
-    pub process: Option<i32>,
     pub is_cache: bool,
     /// True if it is in a tagged cache into which the piece has written.
     pub is_maintained: bool,
@@ -74,6 +81,8 @@ struct CarrierReader<'r> {
     /// Hashes of the paths that the piece itself has read, and of those that it has written.
     seen: HashSet<u64>,
     written: HashSet<u64>,
+    /// True if it has found an entry of a cache by a hash.
+    uses_hashes: bool,
     /// Hashes of the files of its last success, each with its write stamp unless it was tainted.
     earlier_inputs: OnceCell<HashSet<u64>>,
     /// The verdicts whose paths it has inherited, with true if it has taken all. They are kept, because their addresses identify them.
@@ -96,6 +105,10 @@ impl ObservedFiles {
                 .map(|file| hash_quickly(&file.path))
                 .collect();
             let mut reader = CarrierReader {
+                uses_hashes: uses
+                    .paths
+                    .iter()
+                    .any(|path| has_hash(&path.0) && !self.places.is_in_working_folder(&path.0)),
                 files: self,
                 execution,
                 uses,
@@ -135,13 +148,7 @@ impl CarrierReader<'_> {
         match version {
             _ if carrier.is_maintained && self.is_shared_index(carrier, version.as_ref()) => {}
             None if carrier.is_new && is_scratch && carrier.is_read => {
-                self.uses.add(
-                    carrier.order,
-                    ObservedPath(
-                        carrier.path.clone(),
-                        PathState::Unsettled(self.files.start.time),
-                    ),
-                );
+                self.add(carrier, PathState::Unsettled(self.files.start.time));
             }
             Some(version)
                 if self.is_own(&version)
@@ -169,6 +176,11 @@ impl CarrierReader<'_> {
         }
     }
 
+    fn add(&mut self, carrier: &Carrier, state: PathState) {
+        self.uses
+            .add(carrier.order, ObservedPath(carrier.path.clone(), state));
+    }
+
     fn is_own(&self, version: &Version) -> bool {
         version.run == OWN_RUN && version.origin.piece == self.execution.piece.to_number()
     }
@@ -193,22 +205,13 @@ impl CarrierReader<'_> {
                 )
             });
             self.uses.wanted.push(path.clone());
-            self.uses.add(
-                carrier.order,
-                ObservedPath(path.clone(), PathState::Tainted),
-            );
+            self.add(carrier, PathState::Tainted);
         }
         if !version.is_output() || (carrier.unchanged.is_none() && !is_foreign) {
             return;
         }
         if carrier.unchanged.is_none() {
-            self.uses.add(
-                carrier.order,
-                ObservedPath(
-                    path.clone(),
-                    PathState::Replaced(carrier.stamp & WRITE_BITS),
-                ),
-            );
+            self.add(carrier, PathState::Replaced(carrier.stamp & WRITE_BITS));
         }
         let staleness = files
             .find_staleness(version, Viewer::OWN)
@@ -222,10 +225,7 @@ impl CarrierReader<'_> {
                 self.uses.replace(carrier, PathState::Outdated(now));
                 staleness = staleness.until_deleted(path);
             }
-            files.note_outdated(&OutdatedFile {
-                path: path.clone(),
-                staleness,
-            });
+            files.note_outdated(path, &staleness);
         }
     }
 
@@ -349,18 +349,12 @@ impl CarrierReader<'_> {
     }
 
     /// Returns true if a cache that was left as it is belongs to a program that keeps it current. An index does. Outside the
-    /// working folder, so does one whose reader writes caches or temporary folders, or may have asked a server about it.
+    /// working folder, so does that of a piece that writes or downloads caches, and finds their entries by hashes.
     fn is_kept_current(&self, carrier: &Carrier, version: &Version, changes: &[Staleness]) -> bool {
-        let keepers = &self.uses.cache_keepers;
-        // A write through memory, as to a counter, need not change the time of a file.
-        let is_keeper = carrier
-            .process
-            .is_some_and(|process| keepers.contains(&process))
-            || (carrier.is_writable && !keepers.is_empty());
-        let seems_checked =
-            is_keeper || self.uses.has_connected || self.is_checked(carrier, changes);
-        version.file().is_index
-            || (seems_checked && !self.files.places.is_in_working_folder(&carrier.path))
+        // A file that is not even opened only marks the time of a chore.
+        let is_kept = self.uses.keeps_caches && (self.uses_hashes || !carrier.is_read);
+        let is_outside = !self.files.places.is_in_working_folder(&carrier.path);
+        version.file().is_index || (is_kept && is_outside) || self.is_checked(carrier, changes)
     }
 
     /// Marks a file whose origin has changed. Returns true if it makes the result stale.
@@ -394,23 +388,20 @@ impl CarrierReader<'_> {
             Some(now) => self.uses.replace(carrier, PathState::Outdated(now)),
             None if is_scratch && may_be_checked => return false,
             None if self.is_removed(carrier) => {
-                self.uses.add(
-                    carrier.order,
-                    ObservedPath(path.clone(), PathState::Tainted),
-                );
+                self.add(carrier, PathState::Tainted);
                 remedy = Remedy::Start(OWN_RUN);
             }
             None if may_be_checked && is_repeated => return false,
             None if may_be_checked => {}
             None => self.uses.continued.push((path.clone(), carrier.order)),
         }
-        self.files.note_outdated(&OutdatedFile {
-            path: path.clone(),
-            staleness: Staleness {
+        self.files.note_outdated(
+            path,
+            &Staleness {
                 remedy,
                 ..staleness
             },
-        });
+        );
         true
     }
 
@@ -502,10 +493,7 @@ impl CarrierReader<'_> {
             }
             _ if !is_inside => {}
             Some(now) if carrier.is_cache => self.uses.replace(carrier, PathState::Outdated(now)),
-            None if self.is_removed(carrier) => self.uses.add(
-                carrier.order,
-                ObservedPath(path.clone(), PathState::Tainted),
-            ),
+            None if self.is_removed(carrier) => self.add(carrier, PathState::Tainted),
             _ => {}
         }
         if is_inside {

@@ -5,13 +5,28 @@ use std::collections::HashSet;
 use pieces::{
     RawText,
     local::VersionKind,
-    observed::{ObservedPath, PathState},
+    observed::{Observation, ObservedPath, PathState},
+    plan::{Cause, CauseKind},
 };
 
-use super::{Carrier, Execution, OWN_RUN, Version, WrittenFile, locate_parent};
-use crate::observe::{ObservedFiles, places::is_named_log, uses::ReadUses};
+use super::{Carrier, Execution, OWN_RUN, WrittenFile, locate_parent, verdicts::describe_change};
+use crate::observe::{ObservedFiles, hash_quickly, places::is_named_log, uses::ReadUses};
 
 impl ObservedFiles {
+    /// Finds a file of the user that a piece has edited in place, and that still has an edit.
+    pub fn find_edited_input(&self, observation: &Observation) -> Option<RawText> {
+        let has_edit = |ObservedPath(path, state): &&ObservedPath| {
+            let find = || {
+                self.origins()
+                    .find_current(path, self.states.read_path(path.as_path())?)
+            };
+            matches!(state, PathState::Output(_))
+                && find()
+                    .is_some_and(|now| !now.file().edited.is_empty() && !now.file().is_created())
+        };
+        Some(observation.paths.iter().find(has_edit)?.0.clone())
+    }
+
     pub(super) fn note_own_output(&self, path: &RawText) {
         self.add_file_note("own output", path, || {
             let verb = self.origins().advise_removal(path);
@@ -23,7 +38,7 @@ impl ObservedFiles {
     pub(super) fn find_repeated_writes(
         &self,
         execution: &Execution<'_>,
-        uses: &ReadUses,
+        uses: &mut ReadUses,
         carriers: &[Carrier],
     ) {
         let has_files = !uses.written.is_empty() || !carriers.is_empty();
@@ -47,19 +62,14 @@ impl ObservedFiles {
                 format!("warning: a piece that ran again has appended to {path}, which still has its earlier lines; {verb} the file and use --again, or print the lines instead")
             });
         }
-        let is_earlier_log = |carrier: &&Carrier| {
-            let is_log = |version: &Version| {
-                version.run == OWN_RUN && matches!(version.file().kind, VersionKind::Shared(_))
-            };
-            carrier.is_read
-                && !carrier.is_new
-                && had_written.contains(&carrier.path)
-                && origins.list_versions(&carrier.path).iter().any(is_log)
-        };
-        carriers
-            .iter()
-            .filter(is_earlier_log)
-            .for_each(|carrier| self.note_own_output(&carrier.path));
+
+        for carrier in carriers {
+            let Carrier { path, .. } = carrier;
+            let is_shared = self.writes.lock().find_log(path).is_some();
+            if is_shared && carrier.is_read && !carrier.is_new && had_written.contains(path) {
+                self.examine_shared_memo(path, &earlier, uses);
+            }
+        }
 
         // Somebody has changed the output outside Marea.
         for WrittenFile {
@@ -78,6 +88,43 @@ impl ObservedFiles {
                     format!("a piece that ran again has edited {path} once more; unless you had restored or replaced that file, it has both edits now")
                 });
             }
+        }
+    }
+
+    /// Handles a file that several pieces update, and that this one has read again. If it has skipped a changed input
+    /// instead, it has taken its old result from there.
+    fn examine_shared_memo(&self, memo: &RawText, earlier: &Observation, uses: &mut ReadUses) {
+        let opened = uses.paths.iter().map(|path| &path.0);
+        let read: HashSet<&RawText> = opened
+            .filter(|path| !uses.glanced.contains(&hash_quickly(path)))
+            .collect();
+        let mut skipped = None;
+        self.visit_paths(
+            earlier,
+            |_| true,
+            |input| {
+                let is_own_file = matches!(input.1, PathState::Read(_))
+                    && input.0 != *memo
+                    && self.places.is_in_working_folder(&input.0);
+                if is_own_file
+                    && !read.contains(&input.0)
+                    && input.0.as_path().exists()
+                    && self.has_changed(input)
+                {
+                    skipped = Some(input.clone());
+                }
+            },
+        );
+
+        let Some(input) = skipped else {
+            return self.note_own_output(memo);
+        };
+        if !self.is_ignored(memo.as_path()) {
+            let cause = Cause::new(CauseKind::Changed, &input.0);
+            let staleness = describe_change(OWN_RUN, cause).until_deleted(memo);
+            self.note_outdated(memo, &staleness);
+            // So that the piece runs at each start until it has read that input.
+            uses.add(0, input);
         }
     }
 

@@ -16,7 +16,7 @@ use crate::observe::{
 
 /// Maximum number of files to delete that are remembered, and of those that a note names.
 const MAX_OUTDATED_FILES: usize = 1_000;
-const MAX_NAMED_FILES: usize = 5;
+const MAX_NAMED_FILES: usize = 20;
 
 /// Why a file is outdated.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,13 +62,6 @@ pub(super) fn choose_worst<'s>(changes: impl Iterator<Item = &'s Staleness>) -> 
     changes
         .min_by_key(|change| change.needs_deletion())
         .cloned()
-}
-
-/// A file that a piece has read, and that is outdated.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::observe) struct OutdatedFile {
-    pub path: RawText,
-    pub staleness: Staleness,
 }
 
 impl ObservedFiles {
@@ -209,10 +202,7 @@ impl ObservedFiles {
             } else {
                 staleness
             };
-            findings.push(Finding::Outdated(OutdatedFile {
-                path: path.clone(),
-                staleness,
-            }));
+            findings.push(Finding::Outdated(path.clone(), staleness));
         }
         true
     }
@@ -229,15 +219,9 @@ impl ObservedFiles {
             return;
         };
         if !path.as_path().exists() && self.origins().is_abandoned(path) {
-            findings.push(Finding::Change(Cause {
-                kind: CauseKind::Gone,
-                path: path.clone(),
-            }));
+            findings.push(Finding::Change(Cause::new(CauseKind::Gone, path)));
         } else if let Some(staleness) = self.find_staleness(&input, viewer) {
-            findings.push(Finding::Outdated(OutdatedFile {
-                path: path.clone(),
-                staleness,
-            }));
+            findings.push(Finding::Outdated(path.clone(), staleness));
         }
     }
 
@@ -285,10 +269,7 @@ impl ObservedFiles {
     }
 
     /// Notes that the result is stale, because a piece has read an outdated file.
-    pub(in crate::observe) fn note_outdated(
-        &self,
-        OutdatedFile { path, staleness }: &OutdatedFile,
-    ) {
+    pub(in crate::observe) fn note_outdated(&self, path: &RawText, staleness: &Staleness) {
         if self.is_ignored(path.as_path()) {
             return;
         } else if let Remedy::Delete(file) = &staleness.remedy {

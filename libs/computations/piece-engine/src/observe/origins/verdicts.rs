@@ -12,7 +12,7 @@ use pieces::{
 };
 
 use super::{
-    OWN_RUN, OutdatedFile, Version,
+    OWN_RUN, Version,
     staleness::{Remedy, Staleness, choose_worst},
 };
 use crate::observe::{
@@ -53,7 +53,7 @@ pub(in crate::observe) struct Verdicts {
     pub(super) reusable: HashMap<(usize, u64), bool>,
 }
 
-fn describe_change(run: usize, cause: Cause) -> Staleness {
+pub(super) fn describe_change(run: usize, cause: Cause) -> Staleness {
     let is_continued = cause.kind == CauseKind::Tainted && cause.path.as_path().exists();
     let remedy = if is_continued {
         Remedy::Delete(cause.path.clone())
@@ -165,13 +165,7 @@ impl ObservedFiles {
             let (tainted, current): (Vec<_>, _) =
                 paths.partition(|path| path.1 == PathState::Tainted);
             let describe = |path: ObservedPath| {
-                describe_change(
-                    OWN_RUN,
-                    Cause {
-                        kind: CauseKind::Tainted,
-                        path: path.0,
-                    },
-                )
+                describe_change(OWN_RUN, Cause::new(CauseKind::Tainted, &path.0))
             };
             return Verdict {
                 current,
@@ -197,7 +191,7 @@ impl ObservedFiles {
                     was_read: matches!(path.1, PathState::Read(_)),
                     ..describe_change(version.run, cause)
                 }),
-                Finding::Outdated(OutdatedFile { path, staleness }) => Some(Staleness {
+                Finding::Outdated(path, staleness) => Some(Staleness {
                     source: path,
                     was_read: true,
                     ..staleness

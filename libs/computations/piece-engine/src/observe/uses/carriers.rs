@@ -42,7 +42,6 @@ impl UseReader<'_, '_> {
                 stamp,
                 unchanged,
                 is_read: used.has_any(&[Access::Read, Access::Run]),
-                process: used.reader.or(used.inspector),
                 is_cache: class == PathClass::Cache,
                 is_maintained: self.caches.is_maintained(&used.path),
                 is_writable: used.writer.is_some(),

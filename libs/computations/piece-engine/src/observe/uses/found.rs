@@ -41,9 +41,8 @@ pub(in crate::observe) struct ReadUses {
     pub time_checks: TimeChecks,
     /// Hashes of the files that it has found, but not opened.
     pub glanced: HashSet<u64>,
-    /// The processes that have written into a cache, or have worked in a temporary folder of their own.
-    pub cache_keepers: HashSet<i32>,
-    pub has_connected: bool,
+    /// True if it has written a cache or a temporary file, or has connected to a server.
+    pub keeps_caches: bool,
     pub blind_spot: Option<String>,
 }
 

@@ -49,9 +49,7 @@ impl UseReader<'_, '_> {
                 .refreshes()
                 .add(&name, stamp_file(replaced), stamp_file(left));
             let state = if after.has_same_content(left) {
-                self.files
-                    .states
-                    .read(&used.path, after, None, MAX_COMPARED_BYTES)
+                self.read_state(used, after)
             } else {
                 describe_stamp(left)
             };
@@ -70,17 +68,7 @@ impl UseReader<'_, '_> {
         let is_lock = after.or(used.found).is_some_and(|stat| is_lock(used, stat))
             || ((scratch.is_some() || (after.is_none() && !used.reads_earlier))
                 && (self.has_secret)(&name));
-        let is_loose_file = used.writer.is_some()
-            && used
-                .path
-                .parent()
-                .is_some_and(|folder| places.is_temporary_folder(folder));
-        if !is_lock
-            && (scratch == Some(Scratch::Setting)
-                || (scratch == Some(Scratch::Temporary) && !is_loose_file))
-        {
-            self.found.cache_keepers.extend(used.writer.or(used.maker));
-        }
+        self.found.keeps_caches |= scratch.is_some() && !is_lock;
 
         let is_file = after
             .or(used.found)
@@ -228,10 +216,7 @@ impl UseReader<'_, '_> {
         }
         // A file that grows with each piece would be read again and again.
         let state = match used.before.is_none() || used.is_overwritten() {
-            true => self
-                .files
-                .states
-                .read(&used.path, stat, None, MAX_COMPARED_BYTES),
+            true => self.read_state(used, stat),
             false => describe_stamp(stat),
         };
         self.add_version(used, name, VersionKind::Scratch(state), Some(stat));

@@ -21,6 +21,9 @@ use pieces::{
 pub use self::records::find_joined;
 use self::{causes::Causes, collisions::Collisions};
 
+const AGAIN: &str = "everything runs again, because of --again";
+const EARLIER_EDITION: &str =
+    "an earlier start had this command and these scripts, so its results count";
 const UNKNOWN_OUTPUTS: &str = "the reused pieces have printed nothing, and written no file that the command names; \
     if files that they wrote are gone, use --again";
 
@@ -99,53 +102,37 @@ impl Planner {
         let matching = history.find_matching(with_results, basis);
         let is_complete = matching.is_some_and(|edition| edition.completed.is_some());
         let matching = matching.map(|edition| edition.id);
-        let other = history
-            .find_nearest(with_results, basis)
-            .filter(|_| reuse == Reuse::DespiteChanges && !is_complete);
-        let other = other.and_then(|other| Some((other.id, other.explain_change(basis)?)));
-        let donor = other.as_ref().map(|(id, _)| *id);
-        let has_own_results = matching.is_some_and(|id| with_results.contains(&id));
+        let own = matching.filter(|id| with_results.contains(id));
+        let mut donor = None;
+        if reuse == Reuse::DespiteChanges && !is_complete {
+            let nearest = history.find_nearest(with_results, basis);
+            donor = nearest.and_then(|other| Some((other.id, other.explain_change(basis)?)));
+        }
 
-        let (chosen, opening) = match (reuse, matching, other, latest) {
-            (_, _, _, None) => (None, None),
-            (Reuse::Nothing, ..) => (
-                None,
-                Some("everything runs again, because of --again".to_owned()),
-            ),
-            (_, _, Some((other, change)), _) => {
-                let id = matching
-                    .filter(|id| with_results.contains(id))
-                    .unwrap_or(other);
-                (
-                    Some(id),
-                    Some(format!(
-                        "the earlier results count because of --keep-results, although {change}"
-                    )),
-                )
+        let (mut chosen, mut opening) = match (latest, &donor) {
+            (None, _) => (None, None),
+            _ if reuse == Reuse::Nothing => (None, Some(AGAIN.to_owned())),
+            (_, Some((other, change))) => {
+                let opening = format!(
+                    "the earlier results count because of --keep-results, although {change}"
+                );
+                (own.or(Some(*other)), Some(opening))
             }
-            (_, Some(id), _, Some(Some(_))) if with_results.contains(&id) => (
-                Some(id),
-                Some(
-                    "an earlier start had this command and these scripts, so its results count"
-                        .to_owned(),
-                ),
-            ),
-            (_, Some(id), _, Some(None)) => (Some(id), None),
-            (_, _, _, Some(change)) => (
-                None,
-                change.map(|change| format!("everything runs again, because {change}{remedy}")),
-            ),
+            (Some(None), _) => (matching, None),
+            (Some(Some(_)), _) if own.is_some() => (own, Some(EARLIER_EDITION.to_owned())),
+            (Some(Some(change)), _) => {
+                let opening = format!("everything runs again, because {change}{remedy}");
+                (None, Some(opening))
+            }
         };
 
         // Other variables get an edition of their own, so that the results come back with the earlier values.
         let is_explained = chosen.is_none();
-        let is_branch = reuse != Reuse::DespiteChanges
-            && chosen.is_some_and(|id| history.has_other_variables(id, basis));
-        let (chosen, opening) = if is_branch {
-            (None, None)
-        } else {
-            (chosen, opening)
-        };
+        if reuse != Reuse::DespiteChanges
+            && chosen.is_some_and(|id| history.has_other_variables(id, basis))
+        {
+            (chosen, opening) = (None, None);
+        }
 
         let edition = history.begin_start(chosen, with_results, basis, start);
         if reuse == Reuse::Nothing {
@@ -155,7 +142,8 @@ impl Planner {
         Self {
             history,
             edition,
-            donor,
+            keeps_edition: donor.is_some() && own.is_none(),
+            donor: donor.map(|(id, _)| id),
             reuse,
             writers,
             opening,
@@ -166,7 +154,6 @@ impl Planner {
             ok_exits: ExitCodes::default(),
             pipefail: false,
             start,
-            keeps_edition: donor.is_some() && !has_own_results,
             kept_earlier: 0,
             kept_changes: 0,
             needs_observation: false,
@@ -253,14 +240,13 @@ impl Planner {
 
     /// Returns the decisions that still wait. These pieces run, because their batch is not complete.
     pub fn end_list(&mut self) -> Vec<(ListedPiece, Decision)> {
-        self.open_batch.iter().for_each(|_| {
+        let mut decisions = vec![];
+        for (listed, _) in self.open_batch.drain(..) {
             self.causes
-                .add(Cause::without_path(CauseKind::BatchChanged))
-        });
-        self.open_batch
-            .drain(..)
-            .map(|(listed, _)| (listed, Decision::Run))
-            .collect()
+                .add(Cause::without_path(CauseKind::BatchChanged));
+            decisions.push((listed, Decision::Run));
+        }
+        decisions
     }
 
     /// Decides about all pieces of a list, and visits the decisions in their order.

@@ -109,11 +109,9 @@ impl LocalRun {
         };
         if let Some((killed, data)) = killed.filter(|_| !options.again) {
             for state in data.read_pieces() {
-                state?
-                    .record
-                    .iter()
-                    .filter(|record| record.start == killed)
-                    .for_each(|record| observed.note_unsettled(record));
+                if let Some(record) = state?.record.filter(|record| record.start == killed) {
+                    observed.note_unsettled(&record);
+                }
             }
             memory.writes = observed.settle_killed(killed, idle_since);
         }
@@ -139,15 +137,13 @@ impl LocalRun {
         if let Some(known) = &mut memory.folder_files {
             files.find_edits(known, idle_since, folder)?;
         }
-        Ok((
-            Opening {
-                description,
-                memory,
-                planner,
-                start,
-            },
-            files,
-        ))
+        let opening = Opening {
+            description,
+            memory,
+            planner,
+            start,
+        };
+        Ok((opening, files))
     }
 
     /// Notes the settings of a start. Obstacles count as long as the commands and scripts have this hash.

@@ -189,25 +189,14 @@ impl ObservedFiles {
                     paths: paths.unwrap_or_else(|| set.paths.clone()),
                 }),
             };
-            let mut counts = [0; 4];
+            let mut counts = HashMap::new();
             findings.retain(|finding| {
-                let count = match finding {
-                    Finding::Change(_) => &mut counts[0],
-                    Finding::LostLog(_) => &mut counts[1],
-                    Finding::Outdated(..) => &mut counts[2],
-                    Finding::Remark(..) => &mut counts[3],
-                    Finding::NewModule(_) => return true,
-                };
+                let count = counts.entry(std::mem::discriminant(finding)).or_insert(0);
                 *count += 1;
-                *count <= MAX_SET_CHANGES
+                *count <= MAX_SET_CHANGES || matches!(finding, Finding::NewModule(_))
             });
-            memory.verdicts.insert(
-                id,
-                SetVerdict {
-                    findings: findings.into(),
-                    renewed,
-                },
-            );
+            let findings = findings.into();
+            memory.verdicts.insert(id, SetVerdict { findings, renewed });
         }
         memory.verdicts.get(&id).cloned()
     }

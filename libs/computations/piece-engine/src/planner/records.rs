@@ -138,20 +138,18 @@ impl Planner {
             self.kept_changes = self.kept_changes.max(kept_changes);
         }
         let is_current = seen == record.seen && renewed.is_none() && !is_kept;
-        Ok(
-            match is_current && !record.is_format1 && record.edition == self.edition {
-                true => Decision::Reuse(record),
-                false => Decision::Refresh(Record {
-                    seen,
-                    observed: renewed.map(Box::new).or(record.observed),
-                    kept_changes,
-                    edition: self.edition,
-                    is_format1: false,
-                    stamp: 0,
-                    ..record
-                }),
-            },
-        )
+        if is_current && !record.is_format1 && record.edition == self.edition {
+            return Ok(Decision::Reuse(record));
+        }
+        Ok(Decision::Refresh(Record {
+            seen,
+            observed: renewed.map(Box::new).or(record.observed),
+            kept_changes,
+            edition: self.edition,
+            is_format1: false,
+            stamp: 0,
+            ..record
+        }))
     }
 
     /// Compares the paths that the command names, and returns them with their states of now. `kept` gets a change that

@@ -43,6 +43,11 @@ impl Edition {
         self.variables == 0 && basis.variables != 0
     }
 
+    fn has_command(&self, basis: &Basis) -> bool {
+        self.signature
+            .has_same_part(&basis.signature, Signature::COMMAND)
+    }
+
     /// Says what differs from the basis; `None` if its results count.
     pub fn explain_change(&self, basis: &Basis) -> Option<String> {
         if self.lacks_variables(basis) {
@@ -100,9 +105,8 @@ impl History {
 
     /// Returns true if an edition has taken a path that its command names for a log.
     pub fn has_log(&self, id: EditionId, path: &RawText) -> bool {
-        self.editions
-            .iter()
-            .any(|edition| edition.id == id && edition.logs.contains(path))
+        self.find(id)
+            .is_some_and(|edition| edition.logs.contains(path))
     }
 
     /// Returns true if a word of the command names outputs.
@@ -126,17 +130,12 @@ impl History {
         with_results: &HashSet<EditionId>,
         basis: &Basis,
     ) -> Option<&Edition> {
-        let matching = self
-            .editions
-            .iter()
-            .filter(|edition| edition.explain_change(basis).is_none());
-        matching.max_by_key(|edition| {
-            (
-                with_results.contains(&edition.id),
-                edition.variables == basis.variables,
-                edition.used,
-            )
-        })
+        let matches = |edition: &Edition| edition.explain_change(basis).is_none();
+        let is_same = |edition: &Edition| {
+            with_results.contains(&edition.id) && edition.variables == basis.variables
+        };
+        self.find_latest(with_results, |edition| matches(edition) && is_same(edition))
+            .or_else(|| self.find_latest(with_results, matches))
     }
 
     /// Returns true if the latest start of an edition had other variables.
@@ -155,19 +154,13 @@ impl History {
         with_results: &HashSet<EditionId>,
         basis: &Basis,
     ) -> Option<&Edition> {
-        let others = self
-            .editions
-            .iter()
-            .filter(|other| with_results.contains(&other.id));
-        let others = others.filter(|other| other.explain_change(basis).is_some());
+        let editions = self.editions.iter();
+        let others = editions.filter(|other| {
+            with_results.contains(&other.id) && other.explain_change(basis).is_some()
+        });
         others.max_by_key(|other| {
-            (
-                other.signature == basis.signature,
-                other
-                    .signature
-                    .has_same_part(&basis.signature, Signature::COMMAND),
-                other.used,
-            )
+            let has_signature = other.signature == basis.signature;
+            (has_signature, other.has_command(basis), other.used)
         })
     }
 
@@ -218,45 +211,31 @@ impl History {
         basis: &Basis,
         start: Start,
     ) -> EditionId {
-        let has_command = |edition: &Edition| {
-            edition
-                .signature
-                .has_same_part(&basis.signature, Signature::COMMAND)
-        };
         let related = self.find_latest(with_results, |edition| {
-            chosen.map_or(has_command(edition), |id| id == edition.id)
+            chosen.map_or(edition.has_command(basis), |id| id == edition.id)
         });
-        let Edition {
-            logs,
-            completed,
-            repeated,
-            ..
-        } = related.cloned().unwrap_or_default();
+        let related = related.cloned().unwrap_or_default();
+
         self.last_id += EditionId::from(chosen.is_none());
         let id = chosen.unwrap_or(self.last_id);
         self.editions
             .retain(|edition| edition.id != id && with_results.contains(&edition.id));
         if self.editions.len() >= MAX_EDITIONS {
-            let latest = self.editions.iter().map(|edition| edition.used).max();
-            self.editions.sort_unstable_by_key(|edition| {
-                (
-                    Some(edition.used) == latest,
-                    edition.completed.is_some(),
-                    edition.used,
-                )
-            });
-            self.editions.remove(0);
+            self.editions.sort_unstable_by_key(|edition| edition.used);
+            let incomplete = self.editions[..MAX_EDITIONS - 1]
+                .iter()
+                .position(|edition| edition.completed.is_none());
+            self.editions.remove(incomplete.unwrap_or(0));
         }
-        let completed = chosen.and(completed);
+
         self.editions.push(Edition {
             id,
             signature: basis.signature.clone(),
             used: start,
-            completed,
-            logs,
+            completed: chosen.and(related.completed),
             settings: basis.settings,
             variables: basis.variables,
-            repeated,
+            ..related
         });
         id
     }

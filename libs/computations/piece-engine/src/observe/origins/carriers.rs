@@ -104,11 +104,14 @@ impl ObservedFiles {
                 .iter()
                 .map(|file| hash_quickly(&file.path))
                 .collect();
+            let mut used = uses
+                .paths
+                .iter()
+                .map(|path| &path.0)
+                .chain(uses.written.iter().map(|file| &file.path));
             let mut reader = CarrierReader {
-                uses_hashes: uses
-                    .paths
-                    .iter()
-                    .any(|path| has_hash(&path.0) && !self.places.is_in_working_folder(&path.0)),
+                uses_hashes: used
+                    .any(|path| has_hash(path) && !self.places.is_in_working_folder(path)),
                 files: self,
                 execution,
                 uses,
@@ -276,7 +279,9 @@ impl CarrierReader<'_> {
         let is_inside = files.places.is_in_working_folder(path);
         let is_shared_setting =
             carrier.unchanged.is_none() && is_scratch && !is_inside && !self.is_own(version);
-        if matches!(version.file().kind, VersionKind::Shared(_)) || is_shared_setting {
+        // Its program does not even open it, so it only marks the time of a chore.
+        let is_mark = is_scratch && !is_inside && !carrier.is_read && self.uses.keeps_caches;
+        if matches!(version.file().kind, VersionKind::Shared(_)) || is_shared_setting || is_mark {
             return;
         } else if !is_inside && version.run != OWN_RUN {
             // Other projects use it, too, so it is hardly made from the files of that run.
@@ -351,8 +356,7 @@ impl CarrierReader<'_> {
     /// Returns true if a cache that was left as it is belongs to a program that keeps it current. An index does. Outside the
     /// working folder, so does that of a piece that writes or downloads caches, and finds their entries by hashes.
     fn is_kept_current(&self, carrier: &Carrier, version: &Version, changes: &[Staleness]) -> bool {
-        // A file that is not even opened only marks the time of a chore.
-        let is_kept = self.uses.keeps_caches && (self.uses_hashes || !carrier.is_read);
+        let is_kept = self.uses.keeps_caches && self.uses_hashes;
         let is_outside = !self.files.places.is_in_working_folder(&carrier.path);
         version.file().is_index || (is_kept && is_outside) || self.is_checked(carrier, changes)
     }

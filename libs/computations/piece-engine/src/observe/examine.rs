@@ -317,7 +317,8 @@ impl ObservedFiles {
         let is_excused = match writes.find_log(path) {
             // A piece that has only read a log depends on the lines that others add to it.
             Some(Some(left)) if is_file && !state.is_write() => {
-                read(Some(left), limit).map(Fingerprint::identify) == Some(left.identify())
+                read(Some(left), MAX_COMPARED_BYTES).map(Fingerprint::identify)
+                    == Some(left.identify())
             }
             Some(_) => {
                 is_file || !matches!(state, PathState::Read(_)) || writes.is_read_by_writers(path)

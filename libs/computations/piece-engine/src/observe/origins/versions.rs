@@ -113,8 +113,7 @@ impl ObservedFiles {
 
     /// Returns the paths that a piece has read before each of these orders, and after the one before it.
     fn divide_reads(&self, uses: &ReadUses, cuts: &[u32], number: u32) -> Vec<Observation> {
-        // The last part has those that came after all cuts.
-        let mut parts = vec![Observation::default(); cuts.len() + 1];
+        let mut parts = vec![Observation::default(); cuts.len()];
         let locate = |order: &u32| cuts.partition_point(|cut| cut <= order);
         for (path, order) in uses
             .paths

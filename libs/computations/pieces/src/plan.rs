@@ -1,9 +1,8 @@
 //! What the planner of `piece-engine` compares, and what it remembers between the starts of a run.
 //!
 //! What all pieces depend on is the run's [`Signature`]. The results of one signature and one environment form an
-//! *edition*, and the [`History`] keeps a few editions.
-//! Within an edition, a piece is reused if the paths in its record are unchanged:
-//! those that it was [observed](crate::observed) to use, or else those that its command names.
+//! *edition*, and the [`History`] keeps a few editions. Within an edition, a piece is reused if the paths in its record
+//! are unchanged: those that it was [observed](crate::observed) to use, or else those that its command names.
 
 mod cause;
 mod history;

@@ -69,7 +69,7 @@ pub(super) struct ImportedNames {
     inner: HashSet<String>,
     /// True if the user's code computes the name of a module.
     is_computed: bool,
-    /// The user's other files, which may tell installed code what to import.
+    /// The user's other files, which may name a module for installed code to import.
     settings: Vec<PathBuf>,
 }
 

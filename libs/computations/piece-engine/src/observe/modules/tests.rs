@@ -5,7 +5,7 @@ fn a_new_module_counts_only_if_the_code_imports_its_name() {
     let mut names = ImportedNames::default();
     names.add_source(
         "import os, yaml.loader as l\ntry: import fast\nfrom a.b import util\nm = import_module('late')\nother = 1",
- true,
+        true,
     );
     let counts = |name: &&str| names.would_import(&Path::new("/nowhere").join(name));
     let new = [

@@ -105,8 +105,8 @@ unused: ## Find unused dependencies
 	@tools=$$(.ci/tools cargo-machete) && env -u CARGO PATH="$$tools:$$PATH" cargo-machete
 
 ifneq ($(wildcard loadtest/Cargo.toml),)
-bench: ## Run the benchmarks and print a table (ARGS="--help" lists them)
-	$(CARGO) build --release --workspace --bins
+bench: ## Run the benchmarks and print a table (ARGS="--help" lists them); needs pkg-config and OpenSSL's headers
+	$(CARGO) build --release --workspace $(KAFKA) --bins
 	@# `cargo run` would select other features, and compile most crates again.
 	@"$${CARGO_TARGET_DIR:-target}/release/loadtest" $(ARGS)
 endif

@@ -76,6 +76,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .github/scripts/nest-cgroups
       - run: .ci/run
+      - run: make e2e ARGS=--short
       - name: Run the long tests
         if: github.event_name == 'schedule'
         run: make test-long

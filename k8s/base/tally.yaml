@@ -33,7 +33,7 @@ spec:
             - {name: http, containerPort: 8085}
           resources:
             requests: {cpu: 100m, memory: 64Mi}
-            limits: {memory: 384Mi}
+            limits: {memory: 768Mi}
           envFrom:
             - configMapRef: {name: tally, optional: true}
           env:

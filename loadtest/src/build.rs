@@ -10,8 +10,8 @@ use testkit::workspace;
 
 use crate::report::percentile;
 
-/// Commit with which the current build is compared: version 0.6.0.
-pub const BASELINE: &str = "7d283e80";
+/// Commit with which the current build is compared: version 0.7.0.
+pub const BASELINE: &str = "e4e3bf6c";
 
 /// Release build of the services.
 pub struct Build {

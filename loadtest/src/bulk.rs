@@ -76,7 +76,7 @@ struct StreamResult {
 
 /// Sends messages on several connections, one stream each. Every message is acknowledged.
 async fn run_streams(url: &str, ballots: &[String], seconds: u32) -> Result<StreamResult> {
-    let message = message(ballots)?;
+    let message = create_message(ballots)?;
     let began = Instant::now();
     let time = Duration::from_secs(seconds.into());
     let streams = (0..CONNECTIONS / 4).map(|_| run_stream(url, &message, began + time));
@@ -127,7 +127,8 @@ async fn run_stream(url: &str, message: &CastRequest, until: Instant) -> Result<
     Ok(StreamReplies { accepted, millis })
 }
 
-fn message(ballots: &[String]) -> Result<CastRequest> {
+/// Returns the message that casts these ballots into the sample contest.
+pub fn create_message(ballots: &[String]) -> Result<CastRequest> {
     let definition = contests::samples::bands();
     let fields: Vec<String> = definition
         .fields

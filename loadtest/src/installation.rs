@@ -14,7 +14,7 @@ use crate::{
     build::{BASELINE, Build, Compared},
     contest::{ballots, write},
     cpu::{CpuTime, sum_peak_memory},
-    report::{NO_GOAL, Row},
+    report::Row,
     up::binary,
     wrk,
 };
@@ -76,18 +76,15 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
     };
     let compared = Compared::measure(rounds, measure_build).await?;
     let [ours, baseline] = compared.find_medians(|installed| installed.through_front.rate);
-    let compare = |service: &str, ours: &Throughput| Row {
+    let compare = |service: &str, ours: &Throughput, baseline: &Throughput| Row {
         what: format!(
             "single votes through the Service `{service}` into MongoDB, {CONNECTIONS} connections"
         ),
         ours: ours.description.clone(),
-        bare: format!(
-            "{BASELINE} through `front`: {}",
-            baseline.through_front.description
-        ),
-        ratio: format!("{:.2}", ours.rate / baseline.through_front.rate),
-        goal: NO_GOAL,
-        met: ours.rate >= 1.6 * baseline.through_front.rate,
+        bare: format!("{BASELINE}: {}", baseline.description),
+        ratio: format!("{:.2}", ours.rate / baseline.rate),
+        goal: "≥ 1",
+        met: ours.rate >= baseline.rate,
     };
     let memory = Row {
         what: "peak memory of the services and servers for votes, added up".to_owned(),
@@ -98,11 +95,8 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
         met: ours.memory <= baseline.memory,
     };
     Ok(vec![
-        Row {
-            goal: "≥ 1.6",
-            ..compare("votes", &ours.direct)
-        },
-        compare("front", &ours.through_front),
+        compare("votes", &ours.direct, &baseline.direct),
+        compare("front", &ours.through_front, &baseline.through_front),
         memory,
     ])
 }
@@ -113,16 +107,19 @@ async fn install_and_measure(
     seconds: u32,
 ) -> Result<Installed> {
     cluster.load_marea(&collect_programs(build, cluster.home())?, "bench");
+
+    // The installer needs the `marea` of its own version.
     let installed = cluster
-        .command(build.tree.join("k8s/install"))
-        .args(["--tag", "bench"])
+        .command("sh")
+        .args(["-c", r#"PATH=$0:$PATH exec "$1/k8s/install" --tag bench"#])
+        .args([&build.programs, &build.tree])
         .output()?;
-    // The installer ends with the current `marea doctor`, which objects to the baseline's version.
     ensure!(
-        installed.status.success() || build.name == BASELINE,
+        installed.status.success(),
         "{}",
         String::from_utf8_lossy(&installed.stderr)
     );
+
     let direct =
         cluster.kubectl("--namespace marea get service votes -o jsonpath={.spec.clusterIP}");
     let urls = [cluster.find_front(), format!("http://{direct}:8080")];

@@ -15,7 +15,6 @@ mod cpu;
 mod done;
 mod growth;
 mod installation;
-mod kafka;
 mod line;
 mod pieces;
 mod post;
@@ -33,8 +32,8 @@ mod wrk;
 
 use std::{num::NonZero, path::PathBuf, process::ExitCode};
 
-use anyhow::Result;
-use clap::{Parser, ValueEnum};
+use anyhow::{Result, ensure};
+use clap::{Parser, ValueEnum, builder::PossibleValuesParser};
 use report::Row;
 
 /// Benchmark Marea against minimal clients. Needs release builds of all programs, wrk and the test servers.
@@ -59,7 +58,7 @@ struct Cli {
     /// Number of tasks whose status is read.
     #[arg(long, default_value_t = 100_000)]
     statuses: usize,
-    /// Number of ballots in the scenario `growth`, rounded up to ten thousands; 0 skips them.
+    /// Number of ballots in the scenarios `growth` and `migration`, rounded up; 0 skips them in `growth`.
     #[arg(long, default_value_t = 10_000_000)]
     ballots: usize,
     /// Number of tasks in the scenario `growth`, rounded up to tens; 0 skips them.
@@ -74,9 +73,9 @@ struct Cli {
     /// Only these services in the scenario `scaling`, and those that share their load; may be repeated.
     #[arg(long)]
     service: Vec<String>,
-    /// Only this part of the scenario `replicas`; may be repeated.
-    #[arg(long, value_enum)]
-    part: Vec<replicas::Part>,
+    /// Only this part of the scenario `counted` or `replicas`; may be repeated.
+    #[arg(long, value_parser = list_all_parts())]
+    part: Vec<String>,
     /// Duration of each step of the scenarios `study` and `autoscaler`, in seconds.
     #[arg(long, default_value_t = 75)]
     step_seconds: u32,
@@ -110,10 +109,8 @@ enum Scenario {
     Votes,
     /// Votes as NDJSON and gRPC streams, with a broker.
     VotesBulk,
-    /// Counting of queued ballots: embedded, in Redis only, and with MongoDB.
+    /// Counting of queued ballots: embedded, and in Redis only.
     Tally,
-    /// Single votes from request to standings on real servers, compared with an earlier commit and with a server in Go.
-    Counted,
     /// Time from casting a vote until the standings show it, in `marea up`.
     Visible,
     /// 10,000 phones load the form and vote within 10 s, in `marea up` and with real servers.
@@ -139,6 +136,11 @@ enum Scenario {
     PiecesNode,
     /// Only if named: `marea run` with a million pieces, and with one output of 5 GB; 15 minutes.
     PiecesScale,
+    /// Only if named: ballots from request to standings on real servers, for each way of sending them, compared with an
+    /// earlier commit, plain inserts and a server in Go; 10 minutes per round.
+    Counted,
+    /// Only if named: converting the ballot log of an earlier commit, with kills and new votes; 6 minutes.
+    Migration,
     /// Only if named: votes through `front` into MongoDB, after k8s/install on a real node, compared with an earlier
     /// commit; 7 minutes per round. Needs root.
     Installation,
@@ -164,9 +166,6 @@ enum Scenario {
     Boards,
     /// Only if named: a new tally catches up with a million ballots in MongoDB, while votes arrive; 2 minutes.
     CatchUp,
-    /// Only if named: a million records from Kafka until they count, compared with NDJSON; 10 minutes. Installs Kafka, and
-    /// builds kafka-bridge.
-    Kafka,
     /// Only if named: replace every service and drain a node while 40 users work; 8 minutes.
     Drill,
 }
@@ -177,6 +176,8 @@ impl Scenario {
         matches!(
             self,
             Self::PiecesScale
+                | Self::Counted
+                | Self::Migration
                 | Self::Installation
                 | Self::SystemPage
                 | Self::Computation
@@ -188,7 +189,6 @@ impl Scenario {
                 | Self::Reaction
                 | Self::Boards
                 | Self::CatchUp
-                | Self::Kafka
                 | Self::Drill
         )
     }
@@ -239,6 +239,29 @@ async fn main() -> ExitCode {
     }
 }
 
+fn list_all_parts() -> PossibleValuesParser {
+    let counted = counted::Part::value_variants().iter();
+    let replicas = replicas::Part::value_variants().iter();
+    let parts = counted
+        .filter_map(ValueEnum::to_possible_value)
+        .chain(replicas.filter_map(ValueEnum::to_possible_value));
+    PossibleValuesParser::new(parts)
+}
+
+/// Returns the named parts of a scenario in its own order, or all if none is named.
+fn select_parts<P: ValueEnum>(names: &[String]) -> Result<Vec<P>> {
+    let mut parts = P::value_variants().to_vec();
+    if !names.is_empty() {
+        parts.retain(|part| {
+            part.to_possible_value()
+                .is_some_and(|value| names.iter().any(|name| name == value.get_name()))
+        });
+    }
+
+    ensure!(!parts.is_empty(), "--part names no part of this scenario");
+    Ok(parts)
+}
+
 async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
     match scenario {
         Scenario::Start => start::measure().await,
@@ -253,8 +276,10 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::VotesBulk => bulk::measure(cli.seconds).await,
         Scenario::Tally => tallied::measure(cli.seconds).await,
         Scenario::CatchUp => tallied::catch_up::measure().await,
-        Scenario::Kafka => kafka::measure(cli.rounds.get()).await,
-        Scenario::Counted => counted::measure(cli.seconds, cli.rounds.get()).await,
+        Scenario::Counted => {
+            counted::measure(&select_parts(&cli.part)?, cli.seconds, cli.rounds.get()).await
+        }
+        Scenario::Migration => counted::migration::measure(cli.ballots).await,
         Scenario::Visible => visible::measure(cli.seconds).await,
         Scenario::SystemPage => system_page::measure(cli.seconds).await,
         Scenario::Audience => audience::measure().await,
@@ -276,7 +301,13 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
                 tasks: cli.tasks,
                 connections: cli.connections.get(),
             };
-            replicas::measure(&cli.part, cli.seconds, cli.rounds.get(), burst).await
+            replicas::measure(
+                &select_parts(&cli.part)?,
+                cli.seconds,
+                cli.rounds.get(),
+                burst,
+            )
+            .await
         }
         Scenario::Scaling => Box::pin(scaling::measure(&cli.service))
             .await

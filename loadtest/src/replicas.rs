@@ -34,13 +34,13 @@ pub enum Part {
     Votes,
 }
 
-/// Measures these parts, or all if none is named.
-pub async fn measure(only: &[Part], seconds: u32, rounds: usize, burst: Burst) -> Result<Vec<Row>> {
-    let parts = if only.is_empty() {
-        Part::value_variants()
-    } else {
-        only
-    };
+/// Measures these parts.
+pub async fn measure(
+    parts: &[Part],
+    seconds: u32,
+    rounds: usize,
+    burst: Burst,
+) -> Result<Vec<Row>> {
     let mut rows = vec![];
     for part in parts {
         rows.extend(match part {

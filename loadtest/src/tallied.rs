@@ -2,19 +2,17 @@
 
 pub mod catch_up;
 mod embedded;
-mod mongo;
+mod queue;
 mod redis;
 
 use anyhow::Result;
 
 use crate::report::Row;
 
-/// Measures the embedded database, Redis alone, and real servers.
+/// Measures the embedded database, and Redis alone.
 pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
-    let mut rows = vec![
+    Ok(vec![
         embedded::measure(seconds).await?,
         redis::measure(seconds).await?,
-    ];
-    rows.extend(mongo::measure(seconds).await?);
-    Ok(rows)
+    ])
 }

@@ -34,16 +34,25 @@ pub fn binary(name: &str) -> Result<PathBuf> {
 impl Up {
     /// Starts it with a new data folder.
     pub async fn start(arguments: &[&str]) -> Result<Self> {
+        Self::start_of(&Build::current()?, arguments).await
+    }
+
+    /// Starts that of a build with a new data folder.
+    pub async fn start_of(build: &Build, arguments: &[&str]) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let mut up = Self::start_on(folder.path(), arguments).await?;
+        let mut up = Self::launch(build, folder.path(), arguments).await?;
         up._folder = Some(folder);
         Ok(up)
     }
 
     /// Starts it with this data folder.
     pub async fn start_on(folder: &Path, arguments: &[&str]) -> Result<Self> {
+        Self::launch(&Build::current()?, folder, arguments).await
+    }
+
+    async fn launch(build: &Build, folder: &Path, arguments: &[&str]) -> Result<Self> {
         let ready = folder.join("ready");
-        let mut command = Command::new(binary("marea")?);
+        let mut command = Command::new(build.find_program("marea")?);
         command
             .args(["up", "--listen", "127.0.0.1:0", "--data"])
             .arg(folder.join("data"));

@@ -1928,7 +1928,7 @@ spec:
           timeoutSeconds: 3
         resources:
           limits:
-            memory: 384Mi
+            memory: 768Mi
           requests:
             cpu: 100m
             memory: 64Mi

@@ -28,14 +28,14 @@ spec:
       containers:
         - name: redis
           image: valkey/valkey:8.1-alpine
-          args: [--requirepass, $(PASSWORD), --maxmemory, 200mb, --maxmemory-policy, noeviction, --appendonly, "yes", --save, ""]
+          args: [--requirepass, $(PASSWORD), --maxmemory, 600mb, --maxmemory-policy, noeviction, --appendonly, "yes", --save, ""]
           env:
             - name: PASSWORD
               valueFrom: {secretKeyRef: {name: stores, key: password}}
           ports: [{name: redis, containerPort: 6379}]
           resources:
             requests: {cpu: 100m, memory: 64Mi}
-            limits: {memory: 320Mi}
+            limits: {memory: 900Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

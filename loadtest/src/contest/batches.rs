@@ -15,8 +15,6 @@ use uuid::Uuid;
 
 /// Ballots per batch: about as many as ingest collects with 256 connections.
 pub const BALLOTS: usize = 100;
-/// Number of slots, as in ingest.
-const SLOTS: usize = 8;
 /// Number of queues, as in ingest.
 const QUEUES: usize = 4;
 /// Maximum number of concurrent publishes.
@@ -53,7 +51,6 @@ fn header(definition: &Definition, producer: Uuid, at: usize) -> Result<BatchHea
         kind: definition.kind,
         revision: definition.revision(),
         words: vec![],
-        slot: u16::try_from(at % SLOTS)?,
         producer,
         number,
         ballots: u32::try_from(BALLOTS)?,

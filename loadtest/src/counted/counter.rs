@@ -1,4 +1,4 @@
-//! Sends single votes to a running system, and measures until its standings show them.
+//! Measures ballots that are sent to a running system, until its standings show them.
 
 use std::{
     collections::BTreeSet,
@@ -24,8 +24,10 @@ const CONNECTIONS: usize = 512;
 const VOTES: usize = 10_000;
 /// Time in which the votes have to be counted that still wait at the end of a run.
 const COUNT_TIMEOUT: Duration = Duration::from_mins(5);
-/// The load, and the stand-in for a cloud's storage.
-const OTHER_PROGRAMS: [&str; 2] = ["loadtest", "versitygw"];
+/// Pause between two reads of the standings.
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+/// The load, Kafka, and the stand-in for a cloud's storage.
+const OTHER_PROGRAMS: [&str; 3] = ["loadtest", "java", "versitygw"];
 
 /// Votes for the sample contest, also as a file for wrk.
 pub struct Votes {
@@ -42,13 +44,14 @@ pub struct Cost {
     pub visible_p99: f64,
 }
 
-/// Votes per second of clients that wait for each answer.
+/// Votes per second of clients that send as fast as they are answered.
 pub struct Rates {
+    pub ballots: u64,
     pub accepted: f64,
     /// From the first request until the last vote is counted.
     pub counted: f64,
     /// Per 1,000 votes.
-    cpu: CpuTime,
+    pub cpu: CpuTime,
 }
 
 /// Addresses that take votes, and one whose JSON has their number at `/totals/counted`.
@@ -87,9 +90,7 @@ impl Counter {
         let schedules: Vec<_> = (1..=shares as u64)
             .map(|seed| paced::draw_random_schedule(rate / shares as f64, seconds, seed))
             .collect();
-        let before = until("the standings", COUNT_TIMEOUT, || self.read_counted())
-            .await
-            .map_err(|why| anyhow!(why))?;
+        let before = self.wait_for_standings().await?;
         let follower = Follower::start(&self.standings).await?;
 
         let cpu = CpuTime::now_except(&self.other_processes);
@@ -144,14 +145,7 @@ impl Counter {
         );
 
         let wanted = before + load.requests;
-        let is_counted = || async {
-            let counted = self.read_counted().await?;
-            ensure!(counted >= wanted, "{counted} of {wanted} are counted");
-            Ok(())
-        };
-        until("the standings", COUNT_TIMEOUT, is_counted)
-            .await
-            .map_err(|why| anyhow!(why))?;
+        self.wait_until_counted(wanted).await?;
         let counted = load.requests as f64 / began.elapsed().as_secs_f64();
         let cpu = self.measure_cpu_per_thousand(&cpu, load.requests as f64);
 
@@ -163,10 +157,75 @@ impl Counter {
             "{all} are counted, but only {wanted} were accepted"
         );
         Ok(Rates {
+            ballots: load.requests,
             accepted: load.rate(),
             counted,
             cpu,
         })
+    }
+
+    /// Measures a client that sends this many ballots. Fails unless each counts once.
+    pub async fn measure_sending(
+        &self,
+        ballots: u64,
+        sending: impl Future<Output = Result<()>>,
+    ) -> Result<Rates> {
+        let wanted = self.wait_for_standings().await? + ballots;
+        let cpu = CpuTime::now_except(&self.other_processes);
+        let began = Instant::now();
+
+        sending.await?;
+        let accepted = ballots as f64 / began.elapsed().as_secs_f64();
+
+        let all = self.wait_until_counted(wanted).await?;
+        ensure!(all == wanted, "{all} are counted instead of {wanted}");
+        Ok(Rates {
+            ballots,
+            accepted,
+            counted: ballots as f64 / began.elapsed().as_secs_f64(),
+            cpu: self.measure_cpu_per_thousand(&cpu, ballots as f64),
+        })
+    }
+
+    /// Measures from the first counted ballot, until another program has cast this many.
+    pub async fn measure_arrivals(&self, ballots: u64) -> Result<Rates> {
+        self.wait_for_standings().await?;
+        let first = self.wait_until_counted(1).await?;
+        let cpu = CpuTime::now_except(&self.other_processes);
+        let began = Instant::now();
+
+        let all = self.wait_until_counted(ballots).await?;
+        ensure!(all == ballots, "{all} are counted instead of {ballots}");
+        let rate = (ballots - first) as f64 / began.elapsed().as_secs_f64();
+        Ok(Rates {
+            ballots,
+            accepted: rate,
+            counted: rate,
+            cpu: self.measure_cpu_per_thousand(&cpu, (ballots - first) as f64),
+        })
+    }
+
+    /// Waits until the contest has standings, and returns the number of its ballots.
+    async fn wait_for_standings(&self) -> Result<u64> {
+        until("the standings", COUNT_TIMEOUT, || self.read_counted())
+            .await
+            .map_err(|why| anyhow!(why))
+    }
+
+    /// Waits until at least this many ballots count, and returns their number.
+    async fn wait_until_counted(&self, wanted: u64) -> Result<u64> {
+        let deadline = Instant::now() + COUNT_TIMEOUT;
+        loop {
+            let problem = match self.read_counted().await {
+                Ok(counted) if counted >= wanted => return Ok(counted),
+                Ok(counted) => anyhow!("only {counted} of {wanted} are counted"),
+                Err(error) => error,
+            };
+            if Instant::now() >= deadline {
+                return Err(problem);
+            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
     }
 
     /// Returns the CPU time that services and servers have used since `earlier`, per 1,000 votes.

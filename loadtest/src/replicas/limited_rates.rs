@@ -13,13 +13,23 @@ use testkit::until;
 use super::{deployment::Deployment, plot::WorkRates};
 use crate::cpu::CpuTime;
 
-pub const REPLICAS: [usize; 3] = [1, 2, 4];
+const REPLICAS: [usize; 3] = [1, 2, 4];
 /// Part of its share of a core that a single replica must use. Otherwise, more replicas would only hide latency.
 const MIN_USED_SHARE: f64 = 0.8;
 const CLIENTS_PER_REPLICA: usize = 32;
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// Time in which services without a limit work off a backlog.
 const DRAIN_TIMEOUT: Duration = Duration::from_mins(5);
+/// Factor by which a backlog exceeds the expected work. It covers the slow start of limited replicas.
+const BACKLOG_MARGIN: f64 = 1.5;
+
+/// Work that waits for a consumer.
+pub struct Backlog<C, F> {
+    /// Returns the work that is done.
+    pub count_work: C,
+    /// Sends work until there is at least this much in all, and returns how much there is.
+    pub fill: F,
+}
 
 /// Conditions under which a service is measured.
 pub struct Conditions {
@@ -68,6 +78,10 @@ impl Conditions {
             _ => usual,
         }
     }
+
+    fn count_seconds(&self, seconds: u32) -> f64 {
+        self.warm_up.as_secs_f64() + f64::from(seconds * self.time_factor)
+    }
 }
 
 /// Measures a service that answers requests. Its replicas then continue without limits.
@@ -105,7 +119,7 @@ pub async fn measure_server(
         let measuring = async {
             let rate = measure_rate(service, replicas, seconds, async || Ok(answered.get())).await;
             is_measured.set(true);
-            rate
+            rate?.check(service, replicas)
         };
         by_replicas.push((
             replicas,
@@ -121,58 +135,94 @@ pub async fn measure_server(
     })
 }
 
-/// Measures a service that has a backlog until `count_work` reaches `all_work`. Its replicas then finish without limits.
-pub async fn measure_consumer(
-    deployment: &mut Deployment<'_>,
+impl<C, F> Backlog<C, F>
+where
+    C: AsyncFn(&Deployment<'_>) -> Result<f64>,
+    F: AsyncFn(&Deployment<'_>, usize) -> Result<usize>,
+{
+    /// Measures each number of replicas of the consumer. They then finish without limits. The earlier ones keep working
+    /// while the backlog is filled, so filling must be much faster.
+    pub async fn measure_consumer(
+        &self,
+        deployment: &mut Deployment<'_>,
+        (service, unit): (&'static str, &'static str),
+        (guess, seconds): (f64, u32),
+    ) -> Result<WorkRates> {
+        let attempt = async |replicas, expected| {
+            self.measure_replicas(deployment, (service, replicas), expected, seconds)
+                .await
+        };
+        let rates = measure_each((service, unit), guess, attempt).await?;
+
+        deployment.lift_limits(service)?;
+        let all_work = (self.fill)(deployment, 0).await?;
+        wait_for_work(deployment, all_work, &self.count_work).await?;
+        Ok(rates)
+    }
+
+    /// Returns the rate at which this many limited replicas work off a backlog for the `expected` rate; `None` if they use
+    /// it up.
+    pub async fn measure_replicas(
+        &self,
+        deployment: &mut Deployment<'_>,
+        (service, replicas): (&'static str, usize),
+        expected: f64,
+        seconds: u32,
+    ) -> Result<Option<f64>> {
+        let conditions = Conditions::of(service);
+        let mut done = 0.0;
+        if !deployment.list_urls(service).is_empty() {
+            done = (self.count_work)(deployment).await?;
+        }
+        #[expect(
+            clippy::cast_possible_truncation,
+            clippy::cast_sign_loss,
+            reason = "an estimate above zero"
+        )]
+        let wanted =
+            (done + BACKLOG_MARGIN * expected * conditions.count_seconds(seconds)) as usize;
+        let all_work = (self.fill)(deployment, wanted).await?;
+
+        deployment
+            .scale_up(service, replicas, Some(conditions.cores))
+            .await?;
+        let count_work = async || (self.count_work)(deployment).await;
+        let measured = measure_rate(service, replicas, seconds, count_work).await?;
+
+        if all_work as f64 - count_work().await? <= measured.rate.max(0.0) {
+            return Ok(None);
+        }
+        measured.check(service, replicas).map(Some)
+    }
+}
+
+/// Calls `attempt` with each number of replicas and their expected rate, which begins with a `guess` for one replica. If
+/// that returns `None`, it is repeated with twice the rate.
+pub async fn measure_each(
     (service, unit): (&'static str, &'static str),
-    seconds: u32,
-    all_work: usize,
-    count_work: &impl AsyncFn(&Deployment<'_>) -> Result<f64>,
+    guess: f64,
+    mut attempt: impl AsyncFnMut(usize, f64) -> Result<Option<f64>>,
 ) -> Result<WorkRates> {
     let mut by_replicas = vec![];
+    let mut replica_rate = guess;
+
     for replicas in REPLICAS {
-        let rate = measure_backlog(
-            deployment,
-            (service, replicas),
-            seconds,
-            all_work,
-            count_work,
-        )
-        .await?;
+        let rate = loop {
+            if let Some(rate) = attempt(replicas, replica_rate * replicas as f64).await? {
+                break rate;
+            }
+            eprintln!("replicas: {service} has used up its backlog; measuring again");
+            replica_rate *= 2.0;
+        };
+        replica_rate = rate / replicas as f64;
         by_replicas.push((replicas, rate));
     }
 
-    deployment.lift_limits(service)?;
-    wait_for_work(deployment, all_work, count_work).await?;
     Ok(WorkRates {
         service,
         unit,
         by_replicas,
     })
-}
-
-/// Returns the rate at which this many limited replicas work off a backlog.
-pub async fn measure_backlog(
-    deployment: &mut Deployment<'_>,
-    (service, replicas): (&'static str, usize),
-    seconds: u32,
-    all_work: usize,
-    count_work: &impl AsyncFn(&Deployment<'_>) -> Result<f64>,
-) -> Result<f64> {
-    deployment
-        .scale_up(service, replicas, Some(Conditions::of(service).cores))
-        .await?;
-    let rate = measure_rate(service, replicas, seconds, async || {
-        count_work(deployment).await
-    })
-    .await?;
-
-    let left = all_work as f64 - count_work(deployment).await?;
-    ensure!(
-        left > rate,
-        "{service} has used up its backlog; this machine needs a smaller share of a core"
-    );
-    Ok(rate)
 }
 
 pub async fn wait_for_work(
@@ -190,13 +240,33 @@ pub async fn wait_for_work(
         .map_err(|why| anyhow!(why))
 }
 
-/// Returns the work per second. Services finish their work in lumps, so this is the slope of a line through many samples.
+/// Result of limited replicas.
+struct LimitedRate {
+    /// Work per second.
+    rate: f64,
+    /// CPU time of all replicas, as a part of the share of one.
+    used_share: f64,
+}
+
+impl LimitedRate {
+    /// Returns the rate, if the service was the bottleneck.
+    fn check(self, service: &str, replicas: usize) -> Result<f64> {
+        ensure!(self.rate > 0.0, "{service} has completed no work");
+        ensure!(
+            replicas > 1 || self.used_share >= MIN_USED_SHARE,
+            "{service} is not limited by its CPU time"
+        );
+        Ok(self.rate)
+    }
+}
+
+/// Measures the work per second. Services finish their work in lumps, so this is the slope of a line through many samples.
 async fn measure_rate(
     service: &str,
     replicas: usize,
     seconds: u32,
     count_work: impl AsyncFn() -> Result<f64>,
-) -> Result<f64> {
+) -> Result<LimitedRate> {
     let Conditions {
         cores,
         warm_up,
@@ -228,11 +298,6 @@ async fn measure_rate(
         .since(&cpu)
         .per(began.elapsed().as_secs_f64());
     eprintln!("replicas: {replicas} × {service}: {rate:.1}/s; per second {cpu}");
-    ensure!(rate > 0.0, "{service} has completed no work");
     let used_share = cpu.of(service) / cores;
-    ensure!(
-        replicas > 1 || used_share >= MIN_USED_SHARE,
-        "{service} is not limited by its CPU time"
-    );
-    Ok(rate)
+    Ok(LimitedRate { rate, used_share })
 }

@@ -39,6 +39,10 @@ impl VoteSender {
         Ok(())
     }
 
+    pub fn count_sent(&self) -> usize {
+        self.sent.get()
+    }
+
     /// Waits until the standings have exactly the votes that were sent.
     pub async fn wait_until_counted(&self, deployment: &Deployment<'_>) -> Result<()> {
         let reader = Client::new(&deployment.list_urls("tally")[0], None)?;

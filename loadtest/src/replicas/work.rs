@@ -1,6 +1,6 @@
 //! Measures the work that one, two and four replicas of each service complete. Each replica of the measured service gets
 //! the same small share of a core, so that the service is the bottleneck and the machine is not. Consumers find a
-//! backlog, and the other services get more requests than they can answer.
+//! backlog that follows their measured rate, and the other services get more requests than they can answer.
 
 use std::cell::RefCell;
 
@@ -11,9 +11,7 @@ use testkit::CpuLimit;
 
 use super::{
     deployment::{Deployment, TASK_SERVICES, VOTE_SERVICES, sum_metric},
-    limited_rates::{
-        Conditions, REPLICAS, measure_backlog, measure_consumer, measure_server, wait_for_work,
-    },
+    limited_rates::{Backlog, Conditions, measure_each, measure_server, wait_for_work},
     plot::{WorkRates, draw_work},
     tenant::TaskSender,
     voter::VoteSender,
@@ -24,11 +22,10 @@ use crate::{build::Build, report::Row};
 const TASKS_PER_WAVE: usize = 200;
 const FACTS_PER_TASK: usize = 4;
 const VOTES_PER_REQUEST: usize = 16;
-/// Backlogs per second of `--seconds`.
-const BACKLOG_TASKS: usize = 600;
-const BACKLOG_FACTS: usize = 2_400;
-/// Also per replica.
-const BACKLOG_VOTES: usize = 22_000;
+/// First guesses for the work per second of one limited replica.
+const GUESSED_TASKS: f64 = 25.0;
+const GUESSED_FACTS: f64 = 200.0;
+const GUESSED_VOTES: f64 = 4_000.0;
 
 /// Measures all six services, and draws the plot.
 pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
@@ -38,9 +35,18 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     );
     let build = Build::current()?;
     let mut services = Box::pin(measure_task_services(&build, seconds)).await?;
-    services.push(Box::pin(measure_status_worker(&build, seconds)).await?);
+
+    let attempt = async |replicas, expected| {
+        Box::pin(measure_status_worker(&build, replicas, expected, seconds)).await
+    };
+    services.push(measure_each(("status-worker", "facts"), GUESSED_FACTS, attempt).await?);
     services.push(Box::pin(measure_ingest(&build, seconds)).await?);
-    services.push(Box::pin(measure_tally(&build, seconds)).await?);
+
+    let attempt = async |replicas, expected| {
+        Box::pin(measure_tally(&build, replicas, expected, seconds)).await
+    };
+    services.push(measure_each(("tally", "votes"), GUESSED_VOTES, attempt).await?);
+
     draw_work(&services)?;
 
     let rows = services.iter().map(
@@ -88,114 +94,129 @@ async fn measure_task_services(build: &Build, seconds: u32) -> Result<Vec<WorkRa
         submit,
     )
     .await?;
-    let mut ids = ids.into_inner();
-    ids.extend(
-        tenant
-            .send_burst((BACKLOG_TASKS * seconds as usize).saturating_sub(ids.len()))
-            .await?,
-    );
 
-    let mut services = vec![entrypoint];
-    for (service, record) in [
-        ("yaml-manager", "/rendered"),
-        ("cluster-applier", "/outcome"),
-    ] {
-        let count_tasks =
-            async |deployment: &Deployment<'_>| Ok(deployment.storage.count_writes(record) as f64);
-        services.push(
-            measure_consumer(
-                &mut deployment,
-                (service, "tasks"),
-                seconds,
-                ids.len(),
-                &count_tasks,
-            )
-            .await?,
-        );
-    }
+    let send_tasks = async |_: &Deployment<'_>, wanted: usize| {
+        let missing = wanted.saturating_sub(ids.borrow().len());
+        let sent = tenant.send_burst(missing).await?;
+        ids.borrow_mut().extend(sent);
+        Ok(ids.borrow().len())
+    };
+    let count_rendered =
+        async |deployment: &Deployment<'_>| Ok(deployment.storage.count_writes("/rendered") as f64);
+    let backlog = Backlog {
+        count_work: &count_rendered,
+        fill: &send_tasks,
+    };
+    let manager = backlog
+        .measure_consumer(
+            &mut deployment,
+            ("yaml-manager", "tasks"),
+            (GUESSED_TASKS, seconds),
+        )
+        .await?;
+
+    let backlog = Backlog {
+        count_work: count_applied,
+        fill: async |deployment: &Deployment<'_>, wanted: usize| {
+            let tasks = send_tasks(deployment, wanted).await?;
+            wait_for_work(deployment, tasks, &count_rendered).await?;
+            Ok(tasks)
+        },
+    };
+    let applier = backlog
+        .measure_consumer(
+            &mut deployment,
+            ("cluster-applier", "tasks"),
+            (GUESSED_TASKS, seconds),
+        )
+        .await?;
 
     deployment.scale_up("status-worker", 1, None).await?;
-    tenant.wait_for_all(&ids).await?;
-    Ok(services)
+    tenant.wait_for_all(&ids.take()).await?;
+    Ok(vec![entrypoint, manager, applier])
 }
 
-async fn measure_status_worker(build: &Build, seconds: u32) -> Result<WorkRates> {
+/// Uses new servers, because running replicas would handle the facts as fast as the pipeline makes them.
+async fn measure_status_worker(
+    build: &Build,
+    replicas: usize,
+    expected: f64,
+    seconds: u32,
+) -> Result<Option<f64>> {
     let mut deployment = Deployment::start(build, &TASK_SERVICES[..3], 1).await?;
     let tenant = TaskSender::create(&deployment, "shop").await?;
-    let count_applied =
-        async |deployment: &Deployment<'_>| Ok(deployment.storage.count_writes("/outcome") as f64);
-    let count_facts = async |deployment: &Deployment<'_>| {
-        sum_metric(
-            &deployment.list_urls("status-worker"),
-            "status_worker_batch_size_sum",
-        )
-        .await
-    };
-
-    let mut ids = vec![];
-    while ids.len() * FACTS_PER_TASK < BACKLOG_FACTS * seconds as usize {
-        let earlier = ids.len();
-        ids.extend(tenant.send_burst(TASKS_PER_WAVE).await?);
-        wait_for_work(&deployment, earlier, &count_applied).await?;
-    }
-    wait_for_work(&deployment, ids.len(), &count_applied).await?;
-
     // Only the first replica would search for lost states, and so make the others look better.
     deployment
         .settings
         .push(("MAREA_REFOLD_SECONDS", "0".to_owned()));
-    let facts = ids.len() * FACTS_PER_TASK;
-    let rates = measure_consumer(
-        &mut deployment,
-        ("status-worker", "facts"),
-        seconds,
-        facts,
-        &count_facts,
-    )
-    .await?;
-    tenant.wait_for_all(&ids).await?;
-    Ok(rates)
-}
 
-/// Starts each number of replicas on new servers, because a tally that joins later first reads the ledger so far.
-async fn measure_tally(build: &Build, seconds: u32) -> Result<WorkRates> {
-    let count_votes = async |deployment: &Deployment<'_>| {
-        sum_metric(
-            &deployment.list_urls("tally"),
-            "tally_finished_ballots_total",
-        )
-        .await
+    let ids = RefCell::new(vec![]);
+    let count_tasks = || ids.borrow().len();
+    let backlog = Backlog {
+        count_work: async |deployment: &Deployment<'_>| {
+            let urls = deployment.list_urls("status-worker");
+            sum_metric(&urls, "status_worker_batch_size_sum").await
+        },
+        fill: async |deployment: &Deployment<'_>, wanted: usize| {
+            while count_tasks() * FACTS_PER_TASK < wanted {
+                let earlier = count_tasks();
+                let sent = tenant.send_burst(TASKS_PER_WAVE).await?;
+                ids.borrow_mut().extend(sent);
+                wait_for_work(deployment, earlier, &count_applied).await?;
+            }
+            wait_for_work(deployment, count_tasks(), &count_applied).await?;
+            Ok(count_tasks() * FACTS_PER_TASK)
+        },
     };
-
-    let mut by_replicas = vec![];
-    for replicas in REPLICAS {
-        let mut deployment = Deployment::prepare(build, &VOTE_SERVICES).await?;
-        deployment.scale_up("ingest", 1, None).await?;
-        let client = Client::new(&deployment.list_urls("ingest")[0], None)?;
-        let voter = VoteSender::new();
-        let backlog = replicas * BACKLOG_VOTES * seconds as usize;
-        let requests = stream::iter(0..backlog / VOTES_PER_REQUEST)
-            .map(|_| voter.send_array(&client, VOTES_PER_REQUEST));
-        requests.buffer_unordered(8).try_collect::<()>().await?;
-
-        let rate = measure_backlog(
+    let rate = backlog
+        .measure_replicas(
             &mut deployment,
-            ("tally", replicas),
+            ("status-worker", replicas),
+            expected,
             seconds,
-            backlog,
-            &count_votes,
         )
         .await?;
-        by_replicas.push((replicas, rate));
 
-        deployment.lift_limits("tally")?;
-        voter.wait_until_counted(&deployment).await?;
-    }
-    Ok(WorkRates {
-        service: "tally",
-        unit: "votes",
-        by_replicas,
-    })
+    deployment.lift_limits("status-worker")?;
+    tenant.wait_for_all(&ids.take()).await?;
+    Ok(rate)
+}
+
+async fn count_applied(deployment: &Deployment<'_>) -> Result<f64> {
+    Ok(deployment.storage.count_writes("/outcome") as f64)
+}
+
+/// Uses new servers, because a tally that joins later first reads the ledger so far.
+async fn measure_tally(
+    build: &Build,
+    replicas: usize,
+    expected: f64,
+    seconds: u32,
+) -> Result<Option<f64>> {
+    let mut deployment = Deployment::prepare(build, &VOTE_SERVICES).await?;
+    deployment.scale_up("ingest", 1, None).await?;
+    let client = Client::new(&deployment.list_urls("ingest")[0], None)?;
+    let voter = VoteSender::new();
+
+    let backlog = Backlog {
+        count_work: async |deployment: &Deployment<'_>| {
+            let urls = deployment.list_urls("tally");
+            sum_metric(&urls, "tally_finished_ballots_total").await
+        },
+        fill: async |_: &Deployment<'_>, wanted: usize| {
+            let requests = stream::iter(0..wanted.div_ceil(VOTES_PER_REQUEST))
+                .map(|_| voter.send_array(&client, VOTES_PER_REQUEST));
+            requests.buffer_unordered(8).try_collect::<()>().await?;
+            Ok(voter.count_sent())
+        },
+    };
+    let rate = backlog
+        .measure_replicas(&mut deployment, ("tally", replicas), expected, seconds)
+        .await?;
+
+    deployment.lift_limits("tally")?;
+    voter.wait_until_counted(&deployment).await?;
+    Ok(rate)
 }
 
 async fn measure_ingest(build: &Build, seconds: u32) -> Result<WorkRates> {

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use testkit::{Mongo, http};
 
-use super::mongo::{fill_queue, measure_counting, read_counted};
+use super::queue::{fill_queue, measure_counting, read_counted};
 use crate::{
     contest::{Servers, ballots, memory},
     report::{Row, percentile},

@@ -4,9 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use contests::{BallotVerdict, Batch, LedgerEntry};
-use counters::{CounterStore, RedisCounterStore};
+use counters::{CounterSet, CounterStore, RedisCounterStore};
 use futures::{StreamExt, TryStreamExt, stream};
-use jiff::{SignedDuration, Timestamp};
 use testkit::RedisCluster;
 
 use crate::{
@@ -40,13 +39,16 @@ pub async fn measure(seconds: u32) -> Result<Row> {
         )?)
     };
     let entries: Vec<LedgerEntry> = bodies.iter().map(entry).collect::<Result<_>>()?;
-    let until = Timestamp::now() + SignedDuration::from_mins(10);
+    let set = CounterSet {
+        contest: definition.name.clone(),
+        generation: 1,
+    };
     let before = CpuTime::now();
     let began = Instant::now();
     let rounds = stream::iter(
         entries
             .chunks(ENTRIES_PER_ROUND)
-            .map(|round| counters.apply_entries(1, round, until)),
+            .map(|round| counters.apply_entries(&set, round)),
     );
     rounds
         .buffer_unordered(CONCURRENT_ROUNDS)

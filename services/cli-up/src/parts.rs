@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use ballots::{BallotLog, embedded::EmbeddedBallots};
+use ballots::{BallotStore, embedded::EmbeddedBallots};
 use blobs::embedded::EmbeddedBlobs;
 use bootstrap::{Access, Context, Platform, Secret, http::Guard};
 use cli_base::failure::Failure;
@@ -35,9 +35,6 @@ pub async fn connect(
 ) -> Result<(Context, Stores), Failure> {
     let platform = &settings.platform;
     let handler_database = &settings.select_handler_database(data);
-    if !platform.redis.is_empty() {
-        tally::check_settle_seconds(&settings.tally).map_err(connect_failure)?;
-    }
     // In sequence, because both use the same Redis, whose outage should be logged once.
     let in_redis = async {
         Ok((
@@ -67,7 +64,7 @@ pub async fn connect(
 async fn connect_ballot_log(
     config: &tally::Config,
     data: &Database,
-) -> Result<Arc<dyn BallotLog>, Failure> {
+) -> Result<Arc<dyn BallotStore>, Failure> {
     if config.mongo.is_empty() {
         return Ok(Arc::new(
             EmbeddedBallots::open(data.clone())

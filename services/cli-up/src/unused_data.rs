@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ballots::{BallotLog as _, embedded::EmbeddedBallots};
+use ballots::{Ledger as _, embedded::EmbeddedBallots};
 use blobs::embedded::EmbeddedBlobs;
 use cli_base::{CommandResult, failure::Failure};
 use embedded::Database;

@@ -208,6 +208,7 @@ impl ActiveContests {
     /// Fails until everything was read. After that, fails only while this process refuses all ballots:
     ///
     /// - The process was paused, and has not read all gates again.
+    /// - It could neither read the gates nor warn tally of that.
     /// - No contest is in force, and a file has an error.
     ///
     /// An outage of the store alone does not matter, because the last contests, gates and tokens stay in force.
@@ -224,6 +225,12 @@ impl ActiveContests {
         if self.are_gate_reads_overdue() {
             return Err(
                 "refusing ballots until all gates are read again, because the process was paused"
+                    .to_owned(),
+            );
+        }
+        if self.has_missed_warnings() {
+            return Err(
+                "refusing ballots until object storage answers, because the broker did not answer either"
                     .to_owned(),
             );
         }
@@ -486,7 +493,7 @@ impl ActiveContests {
         self.create_contest(
             (contest.definition.clone(), contest.owner.clone()),
             gate,
-            contest.gate_read_at(),
+            contest.lease.read_at(),
         )
     }
 

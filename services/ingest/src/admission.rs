@@ -41,14 +41,7 @@ impl Ingest {
         headers: &HeaderMap,
         peer: Peer,
     ) -> Result<AdmittedCaller, Refusal> {
-        let open = match self.find_open_contest(contest, kind) {
-            Ok(open) => open,
-            Err(_) => {
-                // Another process may just have opened a resting contest.
-                Box::pin(self.0.contests.wake_contest(contest)).await;
-                self.find_open_contest(contest, kind)?
-            }
-        };
+        let open = self.load_open_contest(contest, kind).await?;
 
         let tenant = self.identify_tenant(&open, headers).await?;
         if !tenant.is_empty() {
@@ -98,8 +91,22 @@ impl Ingest {
         }
     }
 
+    /// Like [`Self::find_open_contest`], but waits for a contest that another process has just opened or changed.
+    pub(crate) async fn load_open_contest(
+        &self,
+        name: &str,
+        kind: Option<ContestKind>,
+    ) -> Result<Arc<ActiveContest>, Refusal> {
+        if let Ok(open) = self.find_open_contest(name, kind) {
+            return Ok(open);
+        }
+
+        Box::pin(self.0.contests.wake_contest(name)).await;
+        self.find_open_contest(name, kind)
+    }
+
     /// Returns a contest that accepts ballots now and has this kind.
-    pub(crate) fn find_open_contest(
+    fn find_open_contest(
         &self,
         name: &str,
         kind: Option<ContestKind>,
@@ -113,7 +120,7 @@ impl Ingest {
 
         match contest.current_state() {
             // This process was probably paused, and may not know yet that the contest was closed.
-            ContestState::Open if self.0.contests.are_gate_reads_overdue() => {
+            ContestState::Open if self.0.contests.may_have_missed_close(&contest) => {
                 Err(Refusal::NotAccepted)
             }
             ContestState::Open if contest.is_round_full() => {

@@ -1,8 +1,8 @@
 //! Adds a request's ballots to the lanes of their contest, and collects the results.
 //!
 //! Ballots without an id of their own get `<uuid>`, or `<uuid>.<position>` if the request has several. The id cannot
-//! come from the batch: it decides the values drawn for missing fields, and these decide the route. An id derived from
-//! the batch would also reveal other clients' ballots.
+//! come from the batch: it decides the values drawn for missing fields, and these decide the route. But the single
+//! ballots that wait together share the first half of their ids, so that the log needs one key for all.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -13,11 +13,11 @@ use contests::{
     batch::{self, Segment},
     strike::Ruling,
 };
-use uuid::{Builder, Uuid, fmt::Hyphenated};
+use uuid::{Uuid, fmt::Hyphenated};
 
 use crate::{
     active_contests::ActiveContest,
-    group_commit::{BatchOutcome, BatchTicket},
+    group_commit::{BatchOutcome, BatchTicket, generate_request_id},
     refusal::{IdRange, PartialResult, Refusal},
     service::Ingest,
     voters::Sender,
@@ -100,15 +100,6 @@ impl From<CastResult> for PartialResult {
     }
 }
 
-/// Generates an id with 74 random bits, so that nobody can guess it and cast another ballot under it first.
-fn generate_request_id() -> Uuid {
-    let now = std::time::SystemTime::now()
-        .duration_since(std::time::UNIX_EPOCH)
-        .unwrap_or_default();
-    let millis = u64::try_from(now.as_millis()).unwrap_or_default();
-    Builder::from_unix_timestamp_millis(millis, &rand::random()).into_uuid()
-}
-
 /// A ballot that was added to a batch.
 pub(crate) struct UnconfirmedBallot {
     pub(crate) id: String,
@@ -124,10 +115,10 @@ impl Ingest {
         received: usize,
         ballot: Ballot<'_>,
     ) -> Result<UnconfirmedBallot, Refusal> {
-        let request = generate_request_id();
+        let request = contest.batch_numbers.generate_ballot_id();
         let client_id = ballot.id.as_deref().map(str::to_owned);
-        let ballot = if contest.definition.has_drawn_fields() && Ruling::of_tenant(tenant).is_none()
-        {
+        let is_ruling = Ruling::of_tenant(tenant).is_some();
+        let ballot = if contest.definition.has_drawn_fields() && !is_ruling {
             let id = client_id
                 .as_deref()
                 .map_or(BallotId::Request(request), BallotId::Client);
@@ -141,7 +132,11 @@ impl Ingest {
             String::from(Hyphenated::from_uuid(request).encode_lower(&mut text))
         });
 
-        let lane = &contest.lanes[contest.definition.lane_index(&ballot.values)];
+        let lane = if is_ruling {
+            &contest.ruling_lane
+        } else {
+            &contest.lanes[contest.definition.lane_index(&ballot.values)]
+        };
         // JSON may contain any amount of white space, which needs no room in the batch.
         let room = received.min(SEGMENT_BYTES) + ADDED_BYTES;
         let ticket = lane.add_ballots(room, 1, |out| {

@@ -30,8 +30,6 @@ bootstrap::settings! {
         votes_queues: usize = 4,
         /// Number of queues for each group of ballots except votes, at most 32.
         other_queues: usize = 2,
-        /// Number of slots, which are separate sets of a contest's counters, so that Redis nodes share the work.
-        slots: u16 = 8,
         /// Maximum number of unconfirmed batches per contest and routing key. `marea up` without `--amqp` uses 1.
         batches_in_flight: usize = 2,
         /// Maximum number of open connections; further ones wait to be accepted.

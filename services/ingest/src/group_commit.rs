@@ -16,7 +16,9 @@ mod backpressure;
 mod batch_buffer;
 mod batch_numbers;
 mod circuit_breaker;
+mod gate_warnings;
 mod lane;
+mod lease;
 mod meters;
 mod pacer;
 mod publish;
@@ -30,8 +32,10 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use uuid::Uuid;
 
 pub use backpressure::{Backpressure, IncompleteUpload};
-pub use batch_numbers::BatchNumbers;
+pub use batch_numbers::{BatchNumbers, generate_request_id};
+pub use gate_warnings::GateWarnings;
 pub use lane::Lane;
+pub use lease::GateLease;
 pub use meters::Meters;
 pub use ticket::{BatchOutcome, BatchTicket};
 
@@ -41,7 +45,7 @@ use circuit_breaker::CircuitBreaker;
 /// is *overdue*.
 pub const MAX_ANSWER_DELAY: Duration = Duration::from_secs(1);
 
-/// Limits of batches, queues and slots.
+/// Limits of batches and queues.
 #[derive(Debug, Clone, Copy)]
 pub struct BatchSettings {
     /// Maximum number of unconfirmed batches per lane.
@@ -50,8 +54,6 @@ pub struct BatchSettings {
     pub votes_queues: usize,
     /// Number of queues for each other group.
     pub other_queues: usize,
-    /// Number of counter slots.
-    pub slots: u16,
 }
 
 /// Shared parts of all lanes.
@@ -64,6 +66,8 @@ pub struct GroupCommit {
     pub backpressure: Arc<Backpressure>,
     /// Metrics of all lanes.
     pub meters: Meters,
+    /// Warnings of stale gates that the broker has confirmed.
+    pub gate_warnings: GateWarnings,
     circuit_breaker: Arc<CircuitBreaker>,
     tasks: TaskTracker,
     stop: CancellationToken,
@@ -75,13 +79,14 @@ impl GroupCommit {
         let tasks = TaskTracker::new();
         let stop = CancellationToken::new();
         let producer = Uuid::now_v7();
-        let (backpressure, meters, circuit_breaker) = Default::default();
+        let (backpressure, meters, gate_warnings, circuit_breaker) = Default::default();
         Self {
             bus,
             producer,
             settings,
             backpressure,
             meters,
+            gate_warnings,
             circuit_breaker,
             tasks,
             stop,

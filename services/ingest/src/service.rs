@@ -66,7 +66,6 @@ impl Ingest {
         let Config {
             votes_queues,
             other_queues,
-            slots,
             batches_in_flight,
             ..
         } = *config;
@@ -75,7 +74,6 @@ impl Ingest {
             in_flight,
             votes_queues,
             other_queues,
-            slots,
         };
         let commit = Arc::new(GroupCommit::new(context.bus.clone(), settings));
 

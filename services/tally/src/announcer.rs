@@ -1,13 +1,12 @@
 //! Publishes the event that a contest has ended. It says nothing about the standings.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use bootstrap::{
     CoreContext,
     notifications::{SubscribedTenants, publish_step},
 };
 use jiff::{SignedDuration, Timestamp};
-use parking_lot::Mutex;
 use task_model::{
     Tenant, TenantName,
     event::{Event, EventData, EventType, NotificationStep},
@@ -15,7 +14,10 @@ use task_model::{
 use task_records::ContestEnd;
 use tokio::sync::Notify;
 
-use crate::definitions::DefinitionCache;
+use crate::{
+    definitions::DefinitionCache,
+    round_state::{NotedEnd, RoundStates},
+};
 
 /// Time after a close from which a contest counts as having ended with that close, and not just now.
 const MAX_CLOSING_TIME: SignedDuration = SignedDuration::from_hours(1);
@@ -27,58 +29,44 @@ pub(crate) struct EndAnnouncer {
     context: CoreContext,
     definitions: Arc<DefinitionCache>,
     subscribed: SubscribedTenants,
-    /// Last end of each round, by log name.
-    ends: Mutex<HashMap<String, NotedEnd>>,
+    rounds: Arc<RoundStates>,
     has_news: Notify,
 }
 
-#[derive(Clone)]
-struct NotedEnd {
-    contest: String,
-    end: ContestEnd,
-    is_handled: bool,
-}
-
 impl EndAnnouncer {
-    pub(crate) fn new(context: &CoreContext, definitions: &Arc<DefinitionCache>) -> Self {
+    pub(crate) fn new(
+        context: &CoreContext,
+        definitions: &Arc<DefinitionCache>,
+        rounds: &Arc<RoundStates>,
+    ) -> Self {
         Self {
             context: context.clone(),
             definitions: definitions.clone(),
             subscribed: SubscribedTenants::new(&context.records),
-            ends: Mutex::default(),
+            rounds: rounds.clone(),
             has_news: Notify::new(),
         }
     }
 
     /// Notes that the standings of a round are final.
     pub(crate) fn note_end(&self, contest: &str, log_name: &str, end: ContestEnd) {
-        let mut ends = self.ends.lock();
-        if ends.get(log_name).is_none_or(|known| known.end != end) {
-            ends.insert(
-                log_name.to_owned(),
-                NotedEnd {
-                    contest: contest.to_owned(),
-                    end,
-                    is_handled: false,
-                },
-            );
+        let state = self.rounds.open(log_name);
+        let mut known = state.end.lock();
+        if known.as_ref().is_none_or(|known| known.end != end) {
+            *known = Some(NotedEnd {
+                contest: contest.to_owned(),
+                end,
+                is_handled: false,
+            });
             self.has_news.notify_one();
         }
     }
 
     /// Returns true if the end of a round is noted, but not announced yet.
     pub(crate) fn is_pending(&self, log_name: &str) -> bool {
-        self.ends
-            .lock()
-            .get(log_name)
-            .is_some_and(|noted| !noted.is_handled)
-    }
-
-    /// Frees the memory of the rounds that `keep` does not select.
-    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        self.ends
-            .lock()
-            .retain(|log_name, noted| !noted.is_handled || keep(log_name));
+        self.rounds
+            .find(log_name)
+            .is_some_and(|state| state.has_pending_end())
     }
 
     /// Announces the noted ends. Never returns.
@@ -86,21 +74,21 @@ impl EndAnnouncer {
         loop {
             self.has_news.notified().await;
 
-            let mut news = self.ends.lock().clone();
-            news.retain(|_, noted| !noted.is_handled);
-
             let mut has_failed = false;
-            for (log_name, NotedEnd { contest, end, .. }) in news {
+            for (log_name, state) in self.rounds.list() {
+                let Some(NotedEnd {
+                    contest,
+                    end,
+                    is_handled: false,
+                }) = state.end.lock().clone()
+                else {
+                    continue;
+                };
                 if let Err(error) = self.announce_end(&contest, &log_name, end).await {
                     tracing::warn!(%error, contest, "end of a contest not announced; trying again");
                     has_failed = true;
-                } else if let Some(noted) = self
-                    .ends
-                    .lock()
-                    .get_mut(&log_name)
-                    .filter(|noted| noted.end == end)
-                {
-                    noted.is_handled = true;
+                } else if let Some(noted) = &mut *state.end.lock() {
+                    noted.is_handled = noted.end == end;
                 }
             }
 

@@ -8,37 +8,27 @@
 //! no process has had a batch. That needs no message.
 
 mod counts;
-mod pace;
-mod timed_audit;
 
 use std::{
-    collections::HashMap,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
-use ballots::BallotLog;
+use ballots::BallotStore;
 use contest_records::{AcceptedBallots, AcceptedListing, ContestRecords};
-use contests::{Audit, Definition, Gate, audit::AuditContext, round::strip_round};
+use contests::{Audit, audit::AuditContext, round::strip_round, seal::FinalResult};
 use jiff::Timestamp;
-use parking_lot::Mutex;
-use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 
-pub use self::timed_audit::TimedAudit;
-use self::{
-    counts::{compare_counts, list_unstored_counts},
-    pace::BatchPace,
-    timed_audit::CALM_AUDIT_PAUSE,
-};
+use self::counts::{compare_counts, list_unstored_counts};
 use crate::{
     StoreError,
     completeness::{CompletenessProver, DeliveryProof},
     contest_close::ContestClose,
-    definitions::{CurrentContest, DefinitionCache},
+    definitions::DefinitionCache,
+    round_state::{RoundStates, audits::ContestAudits},
+    seals::Seals,
+    timed_audit::{CALM_AUDIT_PAUSE, TimedAudit},
 };
 
 /// Minimum time between two audits for standings.
@@ -53,47 +43,23 @@ const MAX_AUDIT_AGE: Duration = CALM_AUDIT_PAUSE.saturating_mul(2);
 /// Time that standings wait for the first audit of a contest.
 const FIRST_AUDIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Audits contests, and remembers which ones are final.
+/// Audits contests.
 pub struct Auditor {
-    ballots: Arc<dyn BallotLog>,
+    ballots: Arc<dyn BallotStore>,
     records: ContestRecords,
     definitions: Arc<DefinitionCache>,
+    seals: Arc<Seals>,
     prover: CompletenessProver,
-    by_contest: Mutex<HashMap<String, Arc<ContestAudits>>>,
+    rounds: Arc<RoundStates>,
     tasks: TaskTracker,
-}
-
-/// Audits of one contest, one at a time.
-#[derive(Default)]
-struct ContestAudits {
-    /// Counts as the last audit read them. Locked while an audit runs.
-    accepted: tokio::sync::Mutex<AcceptedBallots>,
-    latest: watch::Sender<Option<Arc<TimedAudit>>>,
-    /// True while an audit for standings is running.
-    is_refreshing: AtomicBool,
-    pace: Mutex<BatchPace>,
-    /// Earliest time of the next audit for standings.
-    next_due: Mutex<Option<Instant>>,
-    /// Set once the contest is final. It stays final until it gets another batch, for example from a requeued dead
-    /// letter, or loses ballots.
-    final_ledger: Mutex<Option<FinalLedger>>,
-}
-
-/// Ledger of a contest that became final.
-#[derive(Clone, Copy)]
-struct FinalLedger {
-    /// The close after which it became final.
-    close: ContestClose,
-    /// Number of batches in the ledger.
-    batches: u64,
 }
 
 /// Evidence that no accepted ballot is on its way to the ledger.
 enum Evidence {
     None,
     Proof(Arc<DeliveryProof>),
-    /// The contest became final with this number of batches. If the ledger has more now, this proves nothing.
-    FinalWithBatches(u64),
+    /// The standings are final, so further ballots are late.
+    Final,
 }
 
 /// Condition under which the last audit is confirmed instead of repeated.
@@ -108,17 +74,20 @@ pub(crate) enum AuditReuse {
 
 impl Auditor {
     pub(crate) fn new(
-        ballots: &Arc<dyn BallotLog>,
+        ballots: &Arc<dyn BallotStore>,
         records: ContestRecords,
         definitions: &Arc<DefinitionCache>,
+        seals: &Arc<Seals>,
         prover: CompletenessProver,
+        rounds: &Arc<RoundStates>,
     ) -> Self {
         Self {
             ballots: ballots.clone(),
             records,
             definitions: definitions.clone(),
+            seals: seals.clone(),
             prover,
-            by_contest: Mutex::default(),
+            rounds: rounds.clone(),
             tasks: TaskTracker::new(),
         }
     }
@@ -208,26 +177,33 @@ impl Auditor {
         }
 
         let counted = Instant::now();
-        let evidence = self
-            .find_evidence(contest, asked.unwrap_or(counted), Timestamp::now())
-            .await;
-        let is_fresh = asked.is_none() && !matches!(evidence, Evidence::FinalWithBatches(_));
-        let mut audited = self.audit_ledger(contest, evidence, accepted).await?;
+        let result = self.find_result(contest).await;
+        let is_final = result.is_some();
+        let evidence = if is_final {
+            Evidence::Final
+        } else {
+            self.prove(contest, asked.unwrap_or(counted)).await
+        };
+        let mut audited = self
+            .audit_ledger(contest, evidence, is_final, accepted)
+            .await?;
 
+        let is_fresh = asked.is_none() && !is_final;
         if audited.is_proven && !is_fresh && audited.audit.count_unaccepted_loss() > 0 {
             // The counts may include ballots that were accepted after this evidence.
-            let proof = self.prover.prove_completeness(contest, counted).await;
+            let evidence = self.prove(contest, counted).await;
             audited = self
-                .audit_ledger(
-                    contest,
-                    proof.map_or(Evidence::None, Evidence::Proof),
-                    accepted,
-                )
+                .audit_ledger(contest, evidence, is_final, accepted)
                 .await?;
         }
 
-        if audited.audit.count_unaccepted_loss() > 0 {
-            *self.contest_audits(contest).final_ledger.lock() = None;
+        // A loss that the result names was accepted after this audit read the records.
+        if let Some(result) = result
+            && audited.is_proven
+            && audited.audit.count_unaccepted_loss() > 0
+            && audited.audit.lost != result.lost
+        {
+            self.seals.revoke_result(contest, result).await?;
         }
 
         if audited.is_proven
@@ -272,7 +248,8 @@ impl Auditor {
     async fn audit_ledger(
         &self,
         contest: &str,
-        mut evidence: Evidence,
+        evidence: Evidence,
+        is_final: bool,
         accepted: &AcceptedBallots,
     ) -> Result<TimedAudit, StoreError> {
         let audits = self.contest_audits(contest);
@@ -281,23 +258,16 @@ impl Auditor {
         let replacements = self.ballots.count_replacements();
         let ledger = self.ballots.sum_ledger(contest).await?;
 
-        if let Evidence::FinalWithBatches(batches) = evidence
-            && batches != ledger.totals.batches
-        {
-            // The next audit must prove again that the ledger is complete.
-            *audits.final_ledger.lock() = None;
-            evidence = Evidence::None;
-        }
-
         let (at, is_proven, stale_gates) = match evidence {
             Evidence::None => (now, false, None),
             Evidence::Proof(proof) => (proof.at, true, proof.stale_gates()),
-            Evidence::FinalWithBatches(_) => (now, true, None),
+            Evidence::Final => (now, true, None),
         };
         let counts = accepted.list_counts();
         let context = AuditContext {
             now: at,
             complete: is_proven,
+            is_final,
             counts: &compare_counts(&*self.ballots, contest, &counts, &ledger).await?,
             earlier_loss: audits
                 .latest
@@ -331,99 +301,25 @@ impl Auditor {
         })
     }
 
-    async fn find_evidence(&self, contest: &str, asked: Instant, now: Timestamp) -> Evidence {
-        let current = self.definitions.read_round(contest).await.inspect_err(|error| {
-            tracing::debug!(%error, contest, "could not read a contest; its audit needs a new proof");
-        });
-
-        // A contest that is final and still closed needs no new proof.
-        if let Ok(Some(CurrentContest { definition, gate })) = current
-            && let Some(close) =
-                ContestClose::find(&self.definitions, &definition, &gate, now).await
-            && let Some(batches) = self.find_final_batches(contest, close)
-        {
-            return Evidence::FinalWithBatches(batches);
-        }
-        self.prover
-            .prove_completeness(contest, asked)
-            .await
-            .map_or(Evidence::None, Evidence::Proof)
+    async fn prove(&self, contest: &str, asked: Instant) -> Evidence {
+        let proof = self.prover.prove_completeness(contest, asked).await;
+        proof.map_or(Evidence::None, Evidence::Proof)
     }
 
-    /// Returns the number of batches with which the contest became final after this close, if it did.
-    pub(crate) fn find_final_batches(&self, contest: &str, close: ContestClose) -> Option<u64> {
-        let last = *self.contest_audits(contest).final_ledger.lock();
-        last.filter(|ledger| ledger.close == close)
-            .map(|ledger| ledger.batches)
-    }
-
-    /// Returns true if the contest is closed and was found to be final.
-    pub(crate) async fn is_known_final(&self, definition: &Definition, gate: &Gate) -> bool {
-        let log_name = gate.name_log(&definition.name);
-        let Some(audits) = self.by_contest.lock().get(&log_name).cloned() else {
-            let rest = self
-                .definitions
-                .catalog
-                .log
-                .last()
-                .find_rest(&definition.name)
-                .copied();
-            let closed = gate.closed_since(&definition.open, Timestamp::now());
-            return closed.is_some() && rest.is_some_and(|rest| rest.closed >= closed);
+    /// Returns the result of a round that is final and still closed. It needs no new proof.
+    async fn find_result(&self, contest: &str) -> Option<FinalResult> {
+        let found = async {
+            if let Some(current) = self.definitions.read_round(contest).await?
+                && let Some(close) = ContestClose::find(&self.definitions, &current).await?
+            {
+                return self.seals.read_result(contest, close).await;
+            }
+            Ok(None)
         };
-
-        // Saves reading the times of changes, for which object storage charges.
-        if audits.final_ledger.lock().is_none() {
-            return false;
-        }
-
-        let close = ContestClose::find(&self.definitions, definition, gate, Timestamp::now()).await;
-        let unread = self.definitions.read_unread(definition, gate).await;
-        close.is_some_and(|close| self.find_final_batches(&log_name, close).is_some())
-            && unread.is_ok_and(|unread| !unread.need_decision())
-    }
-
-    /// Takes from the catalog that a resting contest is final, unless this process has its own findings.
-    pub(crate) fn recall_rest(&self, contest: &str, close: ContestClose) {
-        if self.by_contest.lock().contains_key(contest) {
-            return;
-        }
-
-        let rest = self
-            .definitions
-            .catalog
-            .log
-            .last()
-            .find_rest(strip_round(contest))
-            .copied();
-        if let Some(rest) = rest
-            && rest.closed == Some(close.at)
-            && close.redefined <= Some(rest.since)
-        {
-            self.note_final(contest, close, rest.batches);
-        }
-    }
-
-    /// Frees the memory of the rounds that `keep` does not select, and ends their alerts.
-    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        for (contest, _) in self
-            .by_contest
-            .lock()
-            .extract_if(|contest, _| !keep(contest))
-        {
-            metrics::gauge!("tally_lost_ballots", "contest" => contest.clone()).set(0.0);
-            metrics::gauge!("tally_settled", "contest" => contest).set(1.0);
-        }
-    }
-
-    /// Stores that the contest became final after this close.
-    pub(crate) fn note_final(&self, contest: &str, close: ContestClose, batches: u64) {
-        *self.contest_audits(contest).final_ledger.lock() = Some(FinalLedger { close, batches });
-    }
-
-    /// Takes back that the contest is final, because a ranking is still counting or records are unread.
-    pub(crate) fn forget_final(&self, contest: &str) {
-        *self.contest_audits(contest).final_ledger.lock() = None;
+        found.await.unwrap_or_else(|error| {
+            tracing::debug!(%error, contest, "could not read a contest; its audit needs a new proof");
+            None
+        })
     }
 
     /// Returns a contest's last audit, however old.
@@ -431,10 +327,10 @@ impl Auditor {
         self.contest_audits(contest).latest.borrow().clone()
     }
 
-    /// Forgets which contests are final, because the ledger is another one.
-    pub(crate) fn forget_final_contests(&self) {
-        for audits in self.by_contest.lock().values() {
-            *audits.final_ledger.lock() = None;
+    /// Forgets the settled audits, because the ledger is another one.
+    pub(crate) fn forget_settled_audits(&self) {
+        let states = self.rounds.list();
+        for audits in states.values().filter_map(|state| state.audits.get()) {
             audits.latest.send_modify(|latest| {
                 *latest = latest.take().filter(|latest| !latest.audit.settled)
             });
@@ -442,11 +338,8 @@ impl Auditor {
     }
 
     fn contest_audits(&self, contest: &str) -> Arc<ContestAudits> {
-        self.by_contest
-            .lock()
-            .entry(contest.to_owned())
-            .or_default()
-            .clone()
+        let state = self.rounds.open(contest);
+        state.audits.get_or_init(Arc::default).clone()
     }
 
     /// Returns a contest's last audit, at most some seconds old, and starts the next one if due. The next one is due

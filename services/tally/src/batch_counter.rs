@@ -5,6 +5,7 @@
 //! batch, because a [`CountError`] concerns only one.
 
 mod checked_batch;
+mod lost_batches;
 mod rulings;
 
 use std::{
@@ -15,18 +16,21 @@ use std::{
 
 use ballots::{IncomingBatch, LedgerContest, StoredEntry};
 use bytes::Bytes;
-use contests::{BallotVerdict, Batch, LedgerEntry, round::strip_round, strike::BatchRuling};
-use counters::EntryOutcome;
+use contests::{
+    BallotVerdict, Batch, LedgerEntry, catch_up::SupplementNumbers, round::strip_round,
+    strike::BatchRuling,
+};
 use futures::future::try_join_all;
 use jiff::Timestamp;
 use messaging::{Bus, PublishError, topology::QueueSet};
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use self::checked_batch::CheckedBatch;
 use crate::{
-    StoreError, Stores, counter_cache::CounterCache, counting_deadline,
-    definitions::DefinitionCache, erasure::RoundEraser, key_limits::KeyLimits,
-    ledger_contests::LedgerContestCache,
+    StoreError, Stores, counter_cache::CounterCache, definitions::DefinitionCache,
+    erasure::RoundEraser, key_limits::KeyLimits, ledger_contests::LedgerContestCache,
+    round_state::RoundStates, seals::Seals,
 };
 
 /// A delivered batch.
@@ -83,12 +87,12 @@ pub struct BatchCounter {
     pub(crate) stores: Stores,
     pub(crate) bus: Arc<dyn Bus>,
     pub(crate) definitions: Arc<DefinitionCache>,
+    pub(crate) seals: Arc<Seals>,
     pub(crate) ledger_contests: Arc<LedgerContestCache>,
     pub(crate) key_limits: Arc<KeyLimits>,
     pub(crate) counter_cache: Arc<CounterCache>,
     pub(crate) eraser: RoundEraser,
-    /// The setting `settle_seconds`.
-    pub(crate) settle_time: Duration,
+    pub(crate) rounds: Arc<RoundStates>,
 }
 
 impl BatchCounter {
@@ -105,103 +109,85 @@ impl BatchCounter {
         delivered: &[DeliveredBatch],
     ) -> Result<Vec<Result<(), CountError>>, RoundError> {
         let replacements = self.stores.ballots.count_replacements();
+        let delivered = &self.renew_given_up(delivered.to_vec()).await?;
         let logged = self.log_ballots(delivered).await?;
         let entries: Vec<LedgerEntry> = logged.iter().flatten().cloned().collect();
 
-        // Deadline after which the counters refuse these entries. It is computed before `write_entries` reads which
-        // entries are durable: right after that read, another process may mark an entry as durable, and some time later
-        // the counters forget its batch id. If the entry reached them only then, they would count it again.
-        let until = counting_deadline(self.settle_time);
         let stored = self.write_entries(&entries).await?;
         if self.stores.ballots.count_replacements() != replacements {
             // The ballots may have gone into the earlier database. The next attempt logs them again.
             return Err(ballots::Error("the database was replaced during a write".into()).into());
         }
-
-        let mut counted = self.update_counters(stored, until).await?.into_iter();
-
-        let mut results = Vec::with_capacity(logged.len());
-        let mut finished = 0;
-        let mut finished_counted = 0;
-        for batch in logged {
-            results.push(batch.and_then(|entry| {
-                counted.next().unwrap_or(Ok(()))?;
-                finished += entry.ballots;
-                finished_counted += entry.counted;
-                Ok(())
-            }));
+        if stored.iter().any(|stored| stored.entry.is_given_up()) {
+            let reason = "a batch was given up while it was being counted";
+            return Err(StoreError::Interrupted(reason.to_owned()).into());
+        }
+        let disagrees = |(own, stored): (&LedgerEntry, &StoredEntry)| {
+            own.ballots > 0 && own.is_late() != stored.entry.is_late()
+        };
+        if entries.iter().zip(&stored).any(disagrees) {
+            // The next attempt makes the log agree with the ledger.
+            let reason = "two copies of a batch have raced with the seal of its round";
+            return Err(StoreError::Interrupted(reason.to_owned()).into());
         }
 
-        record_finished(finished_counted, finished.saturating_sub(finished_counted));
-        self.erase_deleted(delivered).await?;
-        Ok(results)
+        self.update_counters(stored).await?;
+
+        let ballots: u64 = entries.iter().map(|entry| entry.ballots).sum();
+        let counted = entries.iter().map(|entry| entry.counted).sum();
+        record_finished(counted, ballots.saturating_sub(counted));
+
+        let headers = delivered
+            .iter()
+            .filter_map(|source| Batch::decode_header(&source.body).ok());
+        for contest in BTreeSet::from_iter(headers.map(|header| header.contest)) {
+            self.erase_if_deleted(contest).await?;
+        }
+        Ok(logged.into_iter().map(|entry| entry.map(drop)).collect())
     }
 
-    /// Writes supplements to the ledger and the counters. Returns the number of those that were new.
+    /// Numbers supplements of one round, and writes them to the ledger and the counters. Returns the number of those that
+    /// were new.
     pub(crate) async fn count_supplements(
         &self,
-        entries: &[LedgerEntry],
+        mut entries: Vec<LedgerEntry>,
     ) -> Result<u64, StoreError> {
-        let Some(first) = entries.first() else {
+        let Some(contest) = entries.first().map(|first| first.contest.clone()) else {
             return Ok(0);
         };
-        let until = counting_deadline(self.settle_time);
-        let stored = self.write_entries(entries).await?;
-        let new = stored.iter().filter(|stored| stored.is_new).count();
-        let results = self.update_counters(stored, until).await?;
+        let state = self.rounds.open(&contest);
+        let earlier = state.supplement_numbers.lock().take();
+        let mut numbers = earlier.unwrap_or_else(|| SupplementNumbers::new(Uuid::now_v7()));
+        entries.iter_mut().for_each(|entry| numbers.assign(entry));
 
-        if self.definitions.catalog.is_deleted(&first.contest) {
-            let generation = self
-                .ledger_contests
-                .find_contest(&first.contest)
-                .await?
-                .generation;
-            let slots = Vec::from_iter(
-                entries
-                    .iter()
-                    .map(|entry| entry.slot)
-                    .collect::<BTreeSet<_>>(),
-            );
-            self.eraser
-                .erase_if_deleted(&LedgerContest {
-                    name: first.contest.clone(),
-                    generation,
-                    slots,
-                })
-                .await?;
+        let stored = self.write_entries(&entries).await?;
+        let new = stored.iter().filter(|stored| stored.is_new).count();
+        // Audits and repairs read all entries after a gap each time, so a gap ends the producer.
+        if new == entries.len() {
+            *state.supplement_numbers.lock() = Some(numbers);
+        }
+
+        self.update_counters(stored).await?;
+        if self.erase_if_deleted(contest).await? {
             return Err(StoreError::Interrupted(CountError::Deleted.to_string()));
         }
-
-        match results.into_iter().find_map(Result::err) {
-            Some(error) => Err(StoreError::Interrupted(error.to_string())),
-            None => Ok(new as u64),
-        }
+        Ok(new as u64)
     }
 
-    /// Removes what these batches, or earlier attempts with them, have written for contests that are deleted by now.
-    async fn erase_deleted(&self, delivered: &[DeliveredBatch]) -> Result<(), StoreError> {
-        let catalog = self.definitions.catalog.log.last();
-        let mut slots = BTreeMap::<String, BTreeSet<u16>>::new();
-        for header in delivered
-            .iter()
-            .filter_map(|source| Batch::decode_header(&source.body).ok())
-        {
-            if catalog.is_deleted(&header.contest) {
-                slots.entry(header.contest).or_default().insert(header.slot);
-            }
+    /// Removes what this call, or an earlier attempt, has written for a round that is deleted by now. Returns true then.
+    async fn erase_if_deleted(&self, name: String) -> Result<bool, StoreError> {
+        if !self.definitions.catalog.is_deleted(&name) {
+            return Ok(false);
         }
-
-        for (name, slots) in slots {
-            let generation = self.ledger_contests.find_contest(&name).await?.generation;
-            self.eraser
-                .erase_if_deleted(&LedgerContest {
-                    name,
-                    generation,
-                    slots: Vec::from_iter(slots),
-                })
-                .await?;
-        }
-        Ok(())
+        let generation = self
+            .ledger_contests
+            .expect_counters(&name)
+            .await?
+            .generation;
+        self.eraser
+            .erase_if_deleted(&LedgerContest { name, generation })
+            .await?;
+        Ok(true)
     }
 
     /// Logs the ballots and publishes invalid ones to the dead letters. Returns the ledger entries to write.
@@ -224,6 +210,10 @@ impl BatchCounter {
                 },
                 Err(malformed) => Err(CountError::Fail(malformed.to_string())),
             });
+        }
+
+        for batch in checked.iter_mut().flatten() {
+            batch.is_late = self.seals.is_late(&batch.batch).await?;
         }
 
         let verdicts = self.log_valid_ballots(&checked).await?;
@@ -250,6 +240,7 @@ impl BatchCounter {
             batch,
             definition,
             dead,
+            is_late,
             ..
         } in batches.iter().flatten()
         {
@@ -259,6 +250,7 @@ impl BatchCounter {
                     body: source.body.clone(),
                     dead,
                     definition,
+                    is_late: *is_late,
                 });
             }
         }
@@ -287,15 +279,28 @@ impl BatchCounter {
                 Ok(CheckedBatch {
                     batch,
                     definition: None,
+                    is_late: true,
+                    ..
+                }) => Ok(LedgerEntry::late(&batch)),
+                Ok(CheckedBatch {
+                    batch,
+                    definition: None,
                     ..
                 }) => Ok(LedgerEntry::all_dead(&batch)),
                 Ok(CheckedBatch {
                     batch,
                     definition: Some(definition),
+                    is_late,
                     ..
                 }) => {
                     let verdicts = verdicts.next().unwrap_or_default();
+                    // The log decides, because an earlier attempt may have logged the batch.
+                    let logged = verdicts
+                        .iter()
+                        .find(|verdict| **verdict != BallotVerdict::Dead);
+                    let is_late = logged.map_or(is_late, |verdict| *verdict == BallotVerdict::Late);
                     match LedgerEntry::from_verdicts(&definition, &batch, &verdicts) {
+                        Ok(_) if is_late => Ok(LedgerEntry::late(&batch)),
                         Ok(mut entry) => {
                             self.key_limits.limit_keys(&definition, &mut entry).await?;
                             let rulings = BatchRuling::list(&batch, &verdicts);
@@ -330,13 +335,6 @@ impl BatchCounter {
         }
 
         let stored = self.stores.ballots.write_entries(entries).await?;
-        // Discards the cached list of slots if it lacks one of these. Otherwise, standings would miss the counts in a
-        // new slot for up to a second.
-        let used_slots = entries
-            .iter()
-            .map(|entry| (entry.contest.as_str(), entry.slot));
-        self.ledger_contests.discard_if_slot_missing(used_slots);
-
         for new in stored.iter().filter(|stored| stored.is_new) {
             if !new.entry.is_supplement() {
                 record_verdicts(&new.entry);
@@ -348,61 +346,38 @@ impl BatchCounter {
     }
 
     /// Adds each entry once to the current *generation* of its contest's counters; each rebuild starts the next one.
-    /// Skips entries that are durable in this generation or a newer one, because they are there already.
-    pub async fn update_counters(
-        &self,
-        stored: Vec<StoredEntry>,
-        until: Timestamp,
-    ) -> Result<Vec<Result<(), CountError>>, StoreError> {
-        let mut results = vec![Ok(()); stored.len()];
-        let mut by_generation = BTreeMap::<u32, PendingEntries>::new();
-        for (position, stored) in stored.into_iter().enumerate() {
-            let generation = self
-                .ledger_contests
-                .find_contest(&stored.entry.contest)
-                .await?
-                .generation;
-            // Skips durable entries: the counters contain them, but may have forgotten their batch ids, and would count
-            // them again.
-            if stored.durable_generation < generation {
-                let pending = by_generation.entry(generation).or_default();
-                pending.positions.push(position);
-                pending.entries.push(stored.entry);
-            }
+    pub async fn update_counters(&self, stored: Vec<StoredEntry>) -> Result<(), StoreError> {
+        let mut by_contest = BTreeMap::<String, Vec<LedgerEntry>>::new();
+        for StoredEntry { entry, .. } in stored {
+            by_contest
+                .entry(entry.contest.clone())
+                .or_default()
+                .push(entry);
         }
 
-        for (generation, PendingEntries { positions, entries }) in by_generation {
-            let outcomes = self
-                .stores
-                .counters
-                .apply_entries(generation, &entries, until)
-                .await?;
-            for ((position, entry), outcome) in positions.into_iter().zip(&entries).zip(outcomes) {
-                match outcome {
-                    EntryOutcome::Applied => record_lag(entry),
-                    EntryOutcome::AlreadyApplied(_) => {}
-                    EntryOutcome::TooLate if Timestamp::now() < until => {
-                        results[position] =
-                            Err(CountError::Retry(StoreError::ClocksDiffer.to_string()));
-                    }
-                    EntryOutcome::TooLate => {
-                        results[position] =
-                            Err(CountError::Retry("counting the batch took too long".into()));
-                    }
-                }
-            }
-        }
-
-        Ok(results)
+        let rounds = by_contest
+            .iter()
+            .map(|(contest, entries)| self.update_round(contest, entries));
+        try_join_all(rounds).await.map(drop)
     }
-}
 
-/// Entries to count in one generation of counters.
-#[derive(Default)]
-struct PendingEntries {
-    /// Positions of these entries in the input of [`BatchCounter::update_counters`].
-    positions: Vec<usize>,
-    entries: Vec<LedgerEntry>,
+    async fn update_round(&self, contest: &str, entries: &[LedgerEntry]) -> Result<(), StoreError> {
+        let set = self.ledger_contests.expect_counters(contest).await?;
+        let is_new = self.stores.counters.apply_entries(&set, entries).await?;
+
+        for (entry, is_new) in entries.iter().zip(is_new) {
+            if is_new {
+                record_lag(entry);
+            }
+        }
+
+        // New counters are compared with the ledger while it answers, so that standings can be read in its outage. After
+        // a failure, the next reader or sweep does that.
+        if entries.iter().any(|entry| entry.number == 1) {
+            self.counter_cache.read_version(&set, 0).await.ok();
+        }
+        Ok(())
+    }
 }
 
 /// Records ballots whose batches have reached the counters, and so leave their queue.
@@ -421,6 +396,7 @@ fn record_verdicts(entry: &LedgerEntry) {
         ("conflicting", entry.conflicting),
         ("over_limit", entry.over_limit),
         ("dead", entry.dead),
+        ("late", if entry.is_late() { entry.ballots } else { 0 }),
     ];
     for (outcome, ballots) in ballots_by_outcome {
         if ballots > 0 {
@@ -433,8 +409,8 @@ fn record_verdicts(entry: &LedgerEntry) {
     metrics::histogram!("tally_batch_ballots").record(entry.ballots as f64);
 }
 
-/// Records the time from when ingest built a batch until it is counted. Recorded again if the counters lost the batch.
-pub fn record_lag(entry: &LedgerEntry) {
+/// Records the time from when ingest built a batch until it is counted.
+fn record_lag(entry: &LedgerEntry) {
     if entry.is_supplement() {
         return;
     }

@@ -1,6 +1,6 @@
 //! Follows the ledger of a round in which the best value of a row is struck, to find the next best one.
 
-use ballots::BallotLog;
+use ballots::Ledger;
 use contests::{standings::Counts, strike::BestValueSearch};
 use futures::TryStreamExt as _;
 use jiff::Timestamp;
@@ -28,7 +28,7 @@ impl LedgerSearch {
     /// Returns the search for these counts, after it has seen all their entries. A cancelled call keeps its progress.
     pub(crate) async fn catch_up(
         &mut self,
-        ballots: &dyn BallotLog,
+        ballots: &dyn Ledger,
         contest: &str,
         counts: &Counts,
     ) -> Result<&BestValueSearch, ballots::Error> {
@@ -55,7 +55,7 @@ impl LedgerSearch {
     /// Reads the entries after `after`, and returns the number of all that it has seen.
     async fn read_further(
         &mut self,
-        ballots: &dyn BallotLog,
+        ballots: &dyn Ledger,
         contest: &str,
     ) -> Result<u64, ballots::Error> {
         let recent =
@@ -63,17 +63,16 @@ impl LedgerSearch {
         let mut seen = self.passed;
         let mut entries = ballots.stream_entries(contest, self.after);
 
-        while let Some(stored) = entries.try_next().await? {
-            self.search.add_entry(&stored.entry);
+        while let Some(entry) = entries.try_next().await? {
+            self.search.add_entry(&entry);
             seen += 1;
             // By the id and not by the entry's time, because the ids of requeued dead letters are random.
-            if stored
-                .entry
+            if entry
                 .batch
                 .get_timestamp()
                 .is_some_and(|time| time.to_unix().0 < recent)
             {
-                self.after = Some(stored.entry.batch);
+                self.after = Some(entry.batch);
                 self.passed = seen;
             }
         }

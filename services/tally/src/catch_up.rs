@@ -12,7 +12,12 @@ use std::{
     time::Duration,
 };
 
-use contests::{ContestRevision, Definition, catch_up::Coverage, gate::ContestState};
+use contests::{
+    Definition, Increment,
+    catch_up::{Coverage, Cut},
+    gate::ContestState,
+};
+use futures::TryStreamExt as _;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
@@ -21,9 +26,10 @@ use tokio_util::sync::CancellationToken;
 use self::pass::CatchUpPass;
 use crate::{
     BatchCounter, StoreError,
-    counter_cache::{CountsSum, KnownCoverage, MAX_COUNTER_AGE},
+    counter_cache::MAX_COUNTER_AGE,
     definitions::CurrentContest,
     lease::WorkLease,
+    round_state::counters::{CountsSum, KnownCoverage},
 };
 
 /// One lease per round that all replicas may complete at the same time. A round's name decides which one it needs.
@@ -43,24 +49,16 @@ pub(crate) struct CatchUp {
     stopping: CancellationToken,
     /// Rounds that a task of this process is completing, each with a token that is cancelled at its end.
     running: Mutex<HashMap<String, CancellationToken>>,
-    /// Revision and number of batches at the last regular check of each round.
-    checked: Mutex<HashMap<String, (ContestRevision, u64)>>,
 }
 
 impl CatchUp {
     pub(crate) fn new(counter: &BatchCounter, stopping: &CancellationToken) -> Self {
         Self {
-            leases: LEASES.map(|name| WorkLease::new(&counter.stores.ballots, name)),
+            leases: LEASES.map(|name| WorkLease::new(counter.stores.ballots.clone(), name)),
             counter: counter.clone(),
             stopping: stopping.clone(),
             running: Mutex::default(),
-            checked: Mutex::default(),
         }
-    }
-
-    /// Frees the memory of the rounds that `keep` does not select.
-    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        self.checked.lock().retain(|log_name, _| keep(log_name));
     }
 
     /// Returns what these counts of a round lack, and starts to add it.
@@ -86,14 +84,15 @@ impl CatchUp {
             return Ok(());
         };
         let state = (contest.definition.revision(), batches);
-        if self.checked.lock().get(log_name) == Some(&state) {
+        let round = self.counter.rounds.open(log_name);
+        if *round.catch_up_check.lock() == Some(state) {
             return Ok(());
         }
 
         let sum = self.counter.counter_cache.read_counts(log_name).await?;
         self.check_counts(&contest, &sum).await?;
         if sum.counts.totals.batches >= batches {
-            self.checked.lock().insert(log_name.to_owned(), state);
+            *round.catch_up_check.lock() = Some(state);
         }
         Ok(())
     }
@@ -158,6 +157,7 @@ impl CatchUp {
 
         let definitions = &self.counter.definitions;
         let mut coverage = definitions.assess_coverage(contest, &sum.counts).await?;
+        coverage.assess_cuts(definition, &sum.counts, is_closed);
 
         // An upgrade alone must not change the result of a closed round.
         if sum.counts.count_unsurveyed() > 0
@@ -190,7 +190,10 @@ impl CatchUp {
         self: &Arc<Self>,
         contest: &CurrentContest,
     ) -> Result<(), StoreError> {
-        if !self.may_have_gaps(contest).await? {
+        let has_old_cuts = self
+            .note_cuts(contest, |_, cut| cut.request_recount())
+            .await?;
+        if !has_old_cuts && !self.may_have_gaps(contest).await? {
             return Ok(());
         }
 
@@ -209,6 +212,37 @@ impl CatchUp {
             })
     }
 
+    /// Adds the counters to a round that `create` returns for the cuts of its tallies. Returns false if there are none.
+    pub(crate) async fn note_cuts(
+        &self,
+        contest: &CurrentContest,
+        create: impl Fn(&String, Cut<'_>) -> Option<Increment>,
+    ) -> Result<bool, StoreError> {
+        let log_name = contest.log_name();
+        let counts = self
+            .counter
+            .counter_cache
+            .read_counts(&log_name)
+            .await?
+            .counts;
+        let tallies = contest.definition.tallies.iter();
+        let increments = Vec::from_iter(
+            tallies.filter_map(|tally| create(&tally.name, Cut::new(tally, &counts.counters))),
+        );
+        if increments.is_empty() {
+            return Ok(false);
+        }
+
+        let mut entries = self.counter.stores.ballots.stream_entries(&log_name, None);
+        let note = entries
+            .try_next()
+            .await?
+            .map(|first| first.create_note(increments));
+        drop(entries);
+        self.counter.count_supplements(Vec::from_iter(note)).await?;
+        Ok(true)
+    }
+
     /// Waits a moment for a round whose late tallies lack only strikes, because organizers look at once. Returns true if
     /// it is complete.
     pub(crate) async fn wait_for_strikes(
@@ -216,8 +250,7 @@ impl CatchUp {
         log_name: &str,
         coverage: &Coverage,
     ) -> bool {
-        let has_only_strikes =
-            !coverage.untraced.is_empty() && coverage.missing.is_empty() && !coverage.awaits_survey;
+        let has_only_strikes = !coverage.untraced.is_empty() && coverage.lacks_only_strikes();
         has_only_strikes
             && timeout(STRIKE_TIMEOUT, self.start(log_name.to_owned()).cancelled())
                 .await
@@ -274,10 +307,17 @@ impl CatchUp {
         };
         let sum = self.counter.counter_cache.read_counts(log_name).await?;
         let coverage = self.read_coverage(&contest, &sum).await?;
+        drop(sum);
         if coverage.is_complete() {
             return Ok(None);
         }
 
+        // An earlier pass may have crashed between ledger and counters.
+        self.counter
+            .counter_cache
+            .repairer
+            .repair(log_name, false)
+            .await?;
         let written = CatchUpPass::begin(&self.counter, &contest)
             .await?
             .run(&coverage)

@@ -39,6 +39,7 @@ use std::{
 };
 
 use ballots::InFlightReport;
+use contests::gate::DELIVERY_TIMEOUT;
 use jiff::Timestamp;
 use messaging::Bus;
 
@@ -56,8 +57,6 @@ pub(crate) use self::{
     signals::read_signal,
 };
 
-/// Time limit for proving that the queues have delivered.
-const DELIVERY_TIMEOUT: Duration = Duration::from_secs(4);
 /// Time after which an audit begins no further attempt, and no longer waits for a busy contest. Does not interrupt an
 /// attempt to prove delivery, which has its own [`DELIVERY_TIMEOUT`].
 const PROOF_TIMEOUT: Duration = Duration::from_secs(1);

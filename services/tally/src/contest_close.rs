@@ -1,10 +1,9 @@
 //! Finds out when a contest was closed, and checks that every process knows it.
 
-use contest_records::ContestChanges;
-use contests::{Definition, Gate};
+use contests::seal::LastActs;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::definitions::DefinitionCache;
+use crate::definitions::{CurrentContest, DefinitionCache};
 
 /// Time within which all processes read a changed file. A kubelet updates a ConfigMap within about a minute.
 const FILE_UPDATE_TIME: SignedDuration = SignedDuration::from_mins(2);
@@ -16,11 +15,8 @@ const API_UPDATE_TIME: SignedDuration = SignedDuration::from_secs(5);
 pub(crate) struct ContestClose {
     /// Start of the closed period.
     pub(crate) at: Timestamp,
-    /// Time at which the contest's file was last replaced. Until then, ballots were accepted under the earlier version
-    /// of the file, perhaps even after `at`.
-    pub(crate) redefined: Option<Timestamp>,
-    /// Time at which the last command that opened or closed the contest was stored.
-    pub(crate) commanded: Option<Timestamp>,
+    /// Until the last new definition, ballots were accepted under the earlier one, perhaps even after `at`.
+    pub(crate) acts: LastActs,
     /// Time within which all processes know a new definition.
     update_time: SignedDuration,
 }
@@ -29,48 +25,41 @@ impl ContestClose {
     /// Returns true if all processes that accept ballots have read the current definition. A changed file reaches them
     /// one by one.
     pub(crate) fn is_known_to_all(&self, now: Timestamp) -> bool {
-        self.redefined
+        self.acts
+            .redefined
             .is_none_or(|since| now.duration_since(since) >= self.update_time)
     }
 
-    /// Returns how the contest was closed. `None` if it is open, or if the store does not answer.
+    /// Returns how the contest was closed; `None` if it is not.
     pub(crate) async fn find(
         definitions: &DefinitionCache,
-        definition: &Definition,
-        gate: &Gate,
-        now: Timestamp,
-    ) -> Option<Self> {
-        let closed = gate.closed_since(&definition.open, now)?;
+        CurrentContest { definition, gate }: &CurrentContest,
+    ) -> Result<Option<Self>, blobs::Error> {
+        let Some(closed) = gate.closed_since(&definition.open, Timestamp::now()) else {
+            return Ok(None);
+        };
         let contest = &definition.name;
-        let changes = definitions.read_changes(contest, gate.edition).await;
-        let changes = changes.inspect_err(
-            |error| tracing::debug!(%error, contest, "could not read a contest's changes"),
-        );
-        let ContestChanges {
-            redefined,
-            commanded,
-            ..
-        } = *changes.ok()?;
+        let acts = definitions
+            .read_changes(contest, gate.edition)
+            .await?
+            .last_acts();
 
         // `closed` may be the time given in a command. If the store was slow, the command was stored only later, at
         // `commanded`, and no other process could know of it before.
-        let at = commanded.map_or(closed, |commanded| closed.max(commanded));
+        let at = acts
+            .commanded
+            .map_or(closed, |commanded| closed.max(commanded));
 
-        let owners = definitions.read_owners(&[contest]).await;
-        let owners = owners.inspect_err(
-            |error| tracing::debug!(%error, contest, "could not read a contest's owner"),
-        );
-        let is_organized = owners.ok()?.by_name.contains_key(contest);
-        let update_time = if is_organized {
+        let owners = definitions.read_owners(&[contest]).await?;
+        let update_time = if owners.by_name.contains_key(contest) {
             API_UPDATE_TIME
         } else {
             FILE_UPDATE_TIME
         };
-        Some(Self {
+        Ok(Some(Self {
             at,
-            redefined,
-            commanded,
+            acts,
             update_time,
-        })
+        }))
     }
 }

@@ -1,111 +1,81 @@
 //! Cached counters, from which standings are made. They are checked at most once per 25 ms for all callers, and only
-//! changed slots are read.
+//! changed ones are read.
 
 use std::{
-    collections::HashMap,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use contests::{
-    ContestRevision, Definition,
-    catch_up::Coverage,
-    standings::{Counts, Rankings},
-};
-use futures::future::try_join_all;
-use parking_lot::Mutex;
+use contests::standings::{Counters, RankingIndex};
+use counters::CounterSet;
 
 use crate::{
     StoreError, Stores,
-    best_values::LedgerSearch,
-    ledger_contests::{LedgerContestCache, counter_slot, read_batch_count},
+    ledger_contests::LedgerContestCache,
+    repair::Repairer,
+    round_state::{
+        RoundStates,
+        counters::{ContestCounters, CountsSum, run_sort},
+    },
 };
 
 /// Time after which the counters are checked again.
 pub(crate) const MAX_COUNTER_AGE: Duration = Duration::from_millis(25);
+/// Time for which a reader waits for counters that lack entries.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Cached counters of all contests.
 pub struct CounterCache {
-    stores: Stores,
-    ledger_contests: Arc<LedgerContestCache>,
-    by_contest: Mutex<HashMap<String, Arc<tokio::sync::Mutex<ContestCounters>>>>,
-}
-
-#[derive(Default)]
-struct ContestCounters {
-    checked: Option<Instant>,
-    generation: u32,
-    slots: HashMap<u16, Counts>,
-    /// Time at which `slots` began to change, if `sum` lacks that change.
-    changed: Option<Instant>,
-    search: LedgerSearch,
-    sum: CountsSum,
-}
-
-/// Rankings that all requests share until the counters or the definition change.
-pub(crate) type SharedRankings = Rankings<Arc<Definition>, Arc<Counts>>;
-
-/// Coverage of some counts, and what it depends on.
-pub(crate) struct KnownCoverage {
-    pub(crate) revision: ContestRevision,
-    pub(crate) is_closed: bool,
-    pub(crate) coverage: Arc<Coverage>,
-}
-
-/// Sum of a contest's counters, without struck ballots.
-#[derive(Clone, Default)]
-pub(crate) struct CountsSum {
-    pub(crate) counts: Arc<Counts>,
-    /// Time taken to read and add up the last change.
-    pub(crate) took: Duration,
-    rankings: Arc<Mutex<Option<Arc<SharedRankings>>>>,
-    /// What they lack, for the last definition that it was asked for.
-    pub(crate) coverage: Arc<Mutex<Option<KnownCoverage>>>,
-}
-
-impl CountsSum {
-    /// Returns the rankings of these counts.
-    pub(crate) fn rank(&self, definition: &Arc<Definition>) -> Arc<SharedRankings> {
-        let mut rankings = self.rankings.lock();
-        rankings.take_if(|known| known.definition().revision() != definition.revision());
-        rankings
-            .get_or_insert_with(|| Arc::new(Rankings::new(definition.clone(), self.counts.clone())))
-            .clone()
-    }
+    pub(crate) stores: Stores,
+    pub(crate) ledger_contests: Arc<LedgerContestCache>,
+    pub(crate) repairer: Arc<Repairer>,
+    pub(crate) rounds: Arc<RoundStates>,
 }
 
 impl CounterCache {
-    pub(crate) fn new(stores: &Stores, ledger_contests: &Arc<LedgerContestCache>) -> Self {
-        Self {
-            stores: stores.clone(),
-            ledger_contests: ledger_contests.clone(),
-            by_contest: Mutex::default(),
-        }
-    }
-
     /// Returns the sum of a contest's counters, at most 25 ms old.
     pub(crate) async fn read_counts(&self, contest: &str) -> Result<CountsSum, StoreError> {
-        let counters = self
-            .by_contest
-            .lock()
-            .entry(contest.to_owned())
-            .or_default()
-            .clone();
+        let state = self.rounds.open(contest);
 
-        // One caller reads the counters while the others wait.
-        let mut counters = counters.lock().await;
+        // One caller reads the counters while the others wait, and they share its failure.
+        let asked = Instant::now();
+        let mut counters = state.counters.lock().await;
+        if let Some((failed, error)) = &counters.last_failure
+            && *failed > asked
+        {
+            return Err(error.clone());
+        }
+
         if counters
             .checked
             .is_none_or(|at| at.elapsed() >= MAX_COUNTER_AGE)
         {
-            self.refresh_counters(contest, &mut counters).await?;
+            if let Err(error) = self.refresh_counters(contest, &mut counters).await {
+                counters.last_failure = Some((Instant::now(), error.clone()));
+                return Err(error);
+            }
+            counters.checked = Some(Instant::now());
         }
         Ok(counters.sum.clone())
     }
 
-    /// Frees the memory of the rounds that `keep` does not select.
-    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        self.by_contest.lock().retain(|contest, _| keep(contest));
+    /// Fits the counters to the ledger, and makes the next call read them. Returns the number of entries before.
+    pub(crate) async fn repair_counts(&self, contest: &str) -> Result<u64, StoreError> {
+        let entries = self
+            .stores
+            .ballots
+            .sum_ledger(contest)
+            .await?
+            .totals
+            .batches;
+        self.wait_for_repair(contest).await?;
+        self.rounds.open(contest).counters.lock().await.checked = None;
+        Ok(entries)
+    }
+
+    async fn wait_for_repair(&self, contest: &str) -> Result<(), StoreError> {
+        let repair = tokio::time::timeout(REPAIR_TIMEOUT, self.repairer.repair(contest, false));
+        repair.await.map_err(|_| unfinished_repair())?.map(drop)
     }
 
     async fn refresh_counters(
@@ -113,69 +83,79 @@ impl CounterCache {
         contest: &str,
         counters: &mut ContestCounters,
     ) -> Result<(), StoreError> {
-        let known = self.ledger_contests.find_contest_or_last(contest).await?;
-        // Slots disappear if the ledger is replaced.
-        if known.generation != counters.generation
-            || counters
-                .slots
-                .keys()
-                .any(|slot| !known.slots.contains(slot))
-        {
+        let set = self.ledger_contests.find_counters_or_last(contest).await?;
+        let generation = set.as_ref().map_or(0, |set| set.generation);
+        if generation != counters.generation {
             *counters = ContestCounters {
-                generation: known.generation,
+                generation,
                 ..ContestCounters::default()
             };
         }
 
-        let batches = known
-            .slots
-            .iter()
-            .map(|slot| read_batch_count(&*self.stores.counters, &known, *slot));
-        let batches = try_join_all(batches).await?;
-        let mut changed = Vec::new();
-        for (slot, batches) in known.slots.iter().zip(batches) {
-            if counters
-                .slots
-                .get(slot)
-                .is_none_or(|counts| counts.totals.batches != batches)
-            {
-                changed.push(counter_slot(&known, *slot));
-            }
+        let Some(set) = set else { return Ok(()) };
+        let known = counters.batches;
+        if self.read_version(&set, known).await? == known
+            && counters.sum.counts.totals.batches == known
+        {
+            return Ok(());
         }
 
-        if !changed.is_empty() {
-            let began = Instant::now();
-            let read = try_join_all(
-                changed
-                    .iter()
-                    .map(|slot| self.stores.counters.read_counts(slot)),
-            )
+        // Without another reference, the counters change in place.
+        let index = counters.sum.index.clone();
+        counters.sum = CountsSum {
+            index: index.clone(),
+            ..CountsSum::default()
+        };
+        let set_amounts = |all: &mut Counters, amounts: &Counters| {
+            run_sort(all.len(), || {
+                RankingIndex::lock(&index).set_amounts(all, amounts)
+            });
+        };
+
+        let began = Instant::now();
+        let update = counters
+            .copy
+            .update_with(&*self.stores.counters, &set, set_amounts);
+        let mut sum = update.await?.clone();
+        let search = counters
+            .search
+            .catch_up(&*self.stores.ballots, contest, &sum)
             .await?;
-            counters
-                .slots
-                .extend(changed.iter().map(|slot| slot.slot).zip(read));
-            counters.changed = Some(began);
-        }
+        sum.deduct_struck(Some(search));
 
-        if let Some(began) = counters.changed {
-            let mut sum = Counts::default();
-            for counts in counters.slots.values() {
-                sum.merge(counts);
-            }
-            let search = counters
-                .search
-                .catch_up(&*self.stores.ballots, contest, &sum)
-                .await?;
-            sum.deduct_struck(Some(search));
-            counters.sum = CountsSum {
-                counts: Arc::new(sum),
-                took: began.elapsed(),
-                ..CountsSum::default()
-            };
-            counters.changed = None;
-        }
-
-        counters.checked = Some(Instant::now());
+        counters.batches = sum.totals.batches;
+        counters.sum = CountsSum {
+            counts: Arc::new(sum),
+            took: began.elapsed(),
+            index,
+            ..CountsSum::default()
+        };
         Ok(())
     }
+
+    /// Returns the number of entries in a set. Waits for a repair if the set is new, or has fewer entries than `known`,
+    /// so that a loss of Redis shows no wrong standings.
+    pub(crate) async fn read_version(
+        &self,
+        set: &CounterSet,
+        known: u64,
+    ) -> Result<u64, StoreError> {
+        if let Some(version) = self.stores.counters.read_version(set).await?
+            && version >= known
+        {
+            return Ok(version);
+        }
+
+        self.wait_for_repair(&set.contest).await?;
+        self.stores
+            .counters
+            .read_version(set)
+            .await?
+            .ok_or_else(unfinished_repair)
+    }
+}
+
+/// Returns the error for counters that lack entries.
+pub(crate) fn unfinished_repair() -> StoreError {
+    StoreError::Interrupted("the counters are being restored from the ledger".to_owned())
 }

@@ -14,6 +14,7 @@ use contests::{
     catch_up::Coverage,
     edition::parse_stored_name,
     round::{parse_log_name, strip_round},
+    seal::LastActs,
     standings::Counts,
     unread::{UnreadCounts, UnreadRecords},
 };
@@ -332,6 +333,16 @@ impl DefinitionCache {
             },
         );
         Ok(changes)
+    }
+
+    /// Reads the last acts of a round's contest, without a cache.
+    pub(crate) async fn read_last_acts(&self, log_name: &str) -> Result<LastActs, blobs::Error> {
+        let parsed = parse_log_name(log_name).and_then(|(stored, _)| parse_stored_name(stored));
+        let Some((name, edition)) = parsed else {
+            return Ok(LastActs::default());
+        };
+        let records = self.records.in_edition(edition);
+        Ok(records.find_contest_changes(name).await?.last_acts())
     }
 
     /// Returns the unread records of the gate's round if it is closed, at most 1 s out of date.

@@ -15,7 +15,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bootstrap::{CoreContext, Periodic};
 use contest_records::Catalog;
 use contests::{Batch, Round, batch::EVENT_TYPE, edition::parse_stored_name, round::strip_round};
-use counters::CounterSlot;
+use counters::CounterSet;
 use messaging::DeadLetter;
 use parking_lot::Mutex;
 use task_model::api::AuditEntry;
@@ -24,8 +24,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{StoreError, Stores, catalog::ContestCatalog, lease::WorkLease};
 
-/// Time after which every running process knows of a deletion, and has ended its writes for the contest.
-const PROPAGATION_TIME: Duration = Duration::from_millis(2_400);
+/// Time after which every running process knows of a deletion, and has ended its writes for the contest. Not even
+/// one that was paused accepts a ballot then.
+const PROPAGATION_TIME: Duration = contests::gate::GATE_LEASE;
 /// Time for which a large contest is erased before the other deleted ones have their turn.
 const TURN_TIME: Duration = Duration::from_secs(2);
 /// Interval of checks for unfinished deletions. Also the longest pause after a failure.
@@ -53,7 +54,7 @@ impl RoundEraser {
         }
     }
 
-    /// Removes the late writes to a round if it is deleted. `known` has the slots and the generation that the caller has
+    /// Removes the late writes to a round if it is deleted. `known` has the generation that the caller has
     /// written to, which the ledger may have lost already. Does not wait while the round may still have its whole log.
     pub(crate) async fn erase_if_deleted(&self, known: &LedgerContest) -> Result<(), StoreError> {
         let catalog = self.catalog.log.last();
@@ -62,7 +63,7 @@ impl RoundEraser {
         }
 
         if self.postpone_if_deleted(known) {
-            // At once, because only the caller may know these slots.
+            // At once, because only the caller may know this generation.
             self.erase_counters(known).await?;
         }
         Ok(())
@@ -95,14 +96,14 @@ impl RoundEraser {
     async fn erase_counters(&self, round: &LedgerContest) -> Result<(), StoreError> {
         // An interrupted rebuild has begun the next generation.
         for generation in 1..=round.generation + 1 {
-            for slot in &round.slots {
-                let slot = CounterSlot {
-                    contest: round.name.clone(),
+            let contest = round.name.clone();
+            self.stores
+                .counters
+                .delete_set(&CounterSet {
+                    contest,
                     generation,
-                    slot: *slot,
-                };
-                self.stores.counters.delete_slot(&slot).await?;
-            }
+                })
+                .await?;
         }
         Ok(())
     }
@@ -115,7 +116,7 @@ impl RoundEraser {
     /// Erases a round for about this time. Returns true if nothing of it is left.
     async fn erase_part(&self, known: &LedgerContest, time: Duration) -> Result<bool, StoreError> {
         let listed = self.stores.ballots.list_contests().await?;
-        // The counters first, because only the ledger knows their slots.
+        // The counters first, because only the ledger knows their generation.
         for round in listed
             .iter()
             .filter(|listed| listed.name == known.name && *listed != known)
@@ -142,7 +143,7 @@ impl ContestEraser {
         Self {
             context: context.clone(),
             rounds: rounds.clone(),
-            lease: WorkLease::new(&rounds.stores.ballots, "erasure"),
+            lease: WorkLease::new(rounds.stores.ballots.clone(), "erasure"),
             due: Notify::new(),
             searched_at: Mutex::default(),
         }
@@ -296,7 +297,6 @@ impl ContestEraser {
                     .erase_round(&LedgerContest {
                         name,
                         generation: 1,
-                        slots: vec![],
                     })
                     .await?;
             }

@@ -15,15 +15,16 @@ pub enum StoreError {
     /// Work in several steps has ended early.
     #[error("{0}")]
     Interrupted(String),
-    /// The counters refused entries as too late, although their deadline had not passed here.
-    #[error(
-        "nothing can be counted, because tally's clock is behind that of Redis; synchronize the clocks"
-    )]
-    ClocksDiffer,
 }
 
 impl From<blobs::Error> for StoreError {
     fn from(error: blobs::Error) -> Self {
         Self::Records(error.to_string())
+    }
+}
+
+impl From<tokio::task::JoinError> for StoreError {
+    fn from(error: tokio::task::JoinError) -> Self {
+        Self::Interrupted(error.to_string())
     }
 }

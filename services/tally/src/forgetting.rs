@@ -28,7 +28,7 @@ use crate::{
     Stores,
     definitions::{CurrentContest, DefinitionCache},
     lease::WorkLease,
-    rebuild::Rebuilder,
+    repair::Repairer,
 };
 
 /// Interval of searches for voters that another process has not finished.
@@ -39,7 +39,7 @@ pub(crate) struct VoterForgetter {
     pub(crate) context: CoreContext,
     pub(crate) stores: Stores,
     pub(crate) definitions: Arc<DefinitionCache>,
-    pub(crate) rebuilder: Arc<Rebuilder>,
+    pub(crate) repairer: Arc<Repairer>,
     pub(crate) lease: WorkLease,
 }
 
@@ -204,16 +204,12 @@ impl VoterForgetter {
     ) -> anyhow::Result<()> {
         let mut has_voter = false;
         let mut entries = self.stores.ballots.stream_entries(log_name, None);
-        while let Some(mut stored) = entries.try_next().await? {
-            if voter.rewrite_entry(&mut stored.entry) {
-                self.stores
-                    .ballots
-                    .replace_increments(&stored.entry)
-                    .await?;
+        while let Some(mut entry) = entries.try_next().await? {
+            if voter.rewrite_entry(&mut entry) {
+                self.stores.ballots.replace_increments(&entry).await?;
             }
             // Also if an earlier attempt has rewritten the entry.
-            has_voter |= stored
-                .entry
+            has_voter |= entry
                 .increments
                 .iter()
                 .any(|increment| increment.key.contains(pseudonym));
@@ -221,8 +217,8 @@ impl VoterForgetter {
 
         if has_voter {
             // The first rebuild may continue a generation that has the old entries.
-            self.rebuilder.rebuild(log_name).await?;
-            self.rebuilder.rebuild(log_name).await?;
+            self.repairer.rebuild(log_name).await?;
+            self.repairer.rebuild(log_name).await?;
         }
         Ok(())
     }

@@ -5,18 +5,18 @@ mod due_contests;
 use std::{
     borrow::Cow,
     collections::{HashMap, HashSet},
-    sync::Arc,
+    sync::{Arc, Weak},
     time::{Duration, Instant},
 };
 
-use ballots::{BallotLog, LedgerContest, StoredEntry};
+use ballots::{Ledger, LedgerContest};
 use bootstrap::Periodic;
 use contests::round::strip_round;
 use contests::{
     ContestRevision, Definition, Standings,
     gate::ContestState,
     standings::{
-        Counts, HistoryRecorder, MAX_HISTORY_ROWS, StandingsFilter, StandingsHistory,
+        Counts, HistoryRecorder, MAX_HISTORY_ROWS, Rankings, StandingsFilter, StandingsHistory,
         StandingsStatus,
     },
 };
@@ -31,6 +31,7 @@ use crate::{
     completeness::CountingProcesses,
     counter_cache::CounterCache,
     definitions::{CurrentContest, DefinitionCache},
+    round_state::counters::CountsSum,
 };
 
 /// Pause between two samples. The current rate of ballots is the average over this time.
@@ -39,6 +40,8 @@ const SAMPLE_PAUSE: Duration = Duration::from_secs(5);
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(5_560);
 /// Maximum number of ledger entries from which a history is made when the process starts. They take about a second.
 const MAX_REPLAYED_ENTRIES: u64 = 20_000;
+/// Maximum number of counters for such a replay, which needs a second copy of them.
+const MAX_REPLAYED_COUNTERS: usize = 200_000;
 /// Number of equal parts of the ledger after which a replay takes a sample, because each one ranks the board.
 const REPLAYED_PARTS: u64 = 200;
 /// A replay also shows a pause that is longer than this part of the time so far.
@@ -46,7 +49,7 @@ const SHOWN_PAUSES: i32 = 20;
 
 /// Records and keeps the histories of all contests.
 pub struct Histories {
-    ballots: Arc<dyn BallotLog>,
+    ballots: Arc<dyn Ledger>,
     definitions: Arc<DefinitionCache>,
     counter_cache: Arc<CounterCache>,
     processes: Arc<CountingProcesses>,
@@ -59,8 +62,10 @@ pub struct Histories {
 /// Recorder of one contest.
 struct RecordedContest {
     recorder: HistoryRecorder,
-    /// Counts at the last sample.
-    counts: Arc<Counts>,
+    /// Counts at the last sample, with their numbers of ballots and of supplements.
+    counts: Weak<Counts>,
+    counted: u64,
+    supplemented: i64,
     /// Tally that the samples show.
     board: String,
     revision: ContestRevision,
@@ -84,13 +89,13 @@ pub async fn record_regularly(histories: &Histories, shutdown: CancellationToken
 
 impl Histories {
     pub(crate) fn new(
-        ballots: &Arc<dyn BallotLog>,
+        ballots: Arc<dyn Ledger>,
         definitions: &Arc<DefinitionCache>,
         counter_cache: &Arc<CounterCache>,
         processes: &Arc<CountingProcesses>,
     ) -> Self {
         Self {
-            ballots: ballots.clone(),
+            ballots,
             definitions: definitions.clone(),
             counter_cache: counter_cache.clone(),
             processes: processes.clone(),
@@ -170,11 +175,12 @@ impl Histories {
         name: &str,
         contests: &mut HashMap<String, RecordedContest>,
     ) -> Result<bool, StoreError> {
-        let counts = self.counter_cache.read_counts(name).await?.counts;
+        let sum = self.counter_cache.read_counts(name).await?;
+        let counts = &sum.counts;
         let is_redefined = self.redefined.lock().contains(name);
         if let Some(same) = contests
             .get_mut(name)
-            .filter(|last| Arc::ptr_eq(&last.counts, &counts) && !is_redefined)
+            .filter(|last| last.counts.as_ptr() == Arc::as_ptr(counts) && !is_redefined)
         {
             same.sampled = Instant::now();
             if std::mem::take(&mut same.per_second) > 0.0 {
@@ -202,15 +208,14 @@ impl Histories {
         self.redefined.lock().remove(name);
 
         // A replay shows earlier samples with today's names.
-        let can_replay = counts.totals.batches <= MAX_REPLAYED_ENTRIES;
         let last = contests.remove(name).filter(|last| {
-            let is_same_past = last.counts.count_supplemented() == counts.count_supplemented();
+            let is_same_past = last.supplemented == counts.count_supplemented();
             let is_current = last.revision == definition.revision() && is_same_past;
-            last.board == board && (is_current || !can_replay)
+            last.board == board && (is_current || !can_replay(counts))
         });
         let contest = match last {
-            Some(last) => last.add_sample(&definition, counts),
-            None => self.start_history(name, board, &definition, counts).await?,
+            Some(last) => last.add_sample(&definition, &sum),
+            None => self.start_history(name, board, &definition, &sum).await?,
         };
 
         self.publish_history(name, &contest);
@@ -232,21 +237,27 @@ impl Histories {
         &self,
         log_name: &str,
         board: String,
-        definition: &Definition,
-        counts: Arc<Counts>,
+        definition: &Arc<Definition>,
+        sum: &CountsSum,
     ) -> Result<RecordedContest, StoreError> {
         let mut recorder = HistoryRecorder::default();
-        if counts.totals.batches > MAX_REPLAYED_ENTRIES {
-            add_board(&mut recorder, Timestamp::now(), definition, &counts);
+        let counts = &sum.counts;
+        let latest = if can_replay(counts) {
+            self.replay_ledger(&mut recorder, log_name, definition, counts)
+                .await?
         } else {
-            self.replay_ledger(&mut recorder, log_name, definition, &counts)
-                .await?;
+            Some(Timestamp::now())
+        };
+        if let Some(time) = latest {
+            add_current_board(&mut recorder, time, definition, sum);
         }
 
         let revision = definition.revision();
         Ok(RecordedContest {
             recorder,
-            counts,
+            counts: Arc::downgrade(counts),
+            counted: counts.totals.counted,
+            supplemented: counts.count_supplemented(),
             board,
             revision,
             sampled: Instant::now(),
@@ -254,20 +265,27 @@ impl Histories {
         })
     }
 
+    /// Returns the time of the last entry.
     async fn replay_ledger(
         &self,
         recorder: &mut HistoryRecorder,
         log_name: &str,
         definition: &Definition,
         current: &Counts,
-    ) -> Result<(), StoreError> {
+    ) -> Result<Option<Timestamp>, StoreError> {
+        let index = Arc::default();
         let mut sum = Counts::default();
         let mut sampled_batches = 0;
         // Times of the first and the latest entry.
         let mut span = None;
         let mut entries = self.ballots.stream_entries(log_name, None);
 
-        while let Some(StoredEntry { entry, .. }) = entries.try_next().await? {
+        while let Some(entry) = entries.try_next().await? {
+            // It has the id of an old batch, but the time at which the loss was accepted.
+            if entry.is_given_up() {
+                continue;
+            }
+
             let (first, latest) = span.get_or_insert_with(|| {
                 // Charts need two samples, so the first ballots rise from an empty board.
                 recorder.add(entry.time - SAMPLE_PAUSE, 0, definition, &[]);
@@ -287,7 +305,10 @@ impl Histories {
                 if sum.count_rulings() > 0 {
                     counts.to_mut().deduct_struck(None);
                 }
-                add_board(recorder, *latest, definition, &counts);
+                let rankings = Rankings::with_index(definition, counts, Arc::clone(&index));
+                add_board(recorder, *latest, definition, |status, filter| {
+                    rankings.select(status, filter)
+                });
                 sampled_batches = sum.totals.batches;
             }
             if is_pause {
@@ -298,25 +319,22 @@ impl Histories {
             *latest = time;
         }
 
-        if let Some((_, latest)) = span {
-            add_board(recorder, latest, definition, current);
-        }
-        Ok(())
+        Ok(span.map(|(_, latest)| latest))
     }
 }
 
 impl RecordedContest {
-    fn add_sample(mut self, definition: &Definition, counts: Arc<Counts>) -> Self {
-        let added = counts
-            .totals
-            .counted
-            .saturating_sub(self.counts.totals.counted);
+    fn add_sample(mut self, definition: &Arc<Definition>, sum: &CountsSum) -> Self {
+        let counts = &sum.counts;
+        let added = counts.totals.counted.saturating_sub(self.counted);
         let seconds = self.sampled.elapsed().as_secs_f64().max(1.0);
         self.recorder.end_pause(Timestamp::now());
-        add_board(&mut self.recorder, Timestamp::now(), definition, &counts);
+        add_current_board(&mut self.recorder, Timestamp::now(), definition, sum);
         let per_second = f64::from(u32::try_from(added).unwrap_or(u32::MAX)) / seconds;
         Self {
-            counts,
+            counts: Arc::downgrade(counts),
+            counted: counts.totals.counted,
+            supplemented: counts.count_supplemented(),
             revision: definition.revision(),
             sampled: Instant::now(),
             per_second,
@@ -325,12 +343,28 @@ impl RecordedContest {
     }
 }
 
+fn can_replay(counts: &Counts) -> bool {
+    counts.totals.batches <= MAX_REPLAYED_ENTRIES && counts.counters.len() <= MAX_REPLAYED_COUNTERS
+}
+
+fn add_current_board(
+    recorder: &mut HistoryRecorder,
+    time: Timestamp,
+    definition: &Arc<Definition>,
+    sum: &CountsSum,
+) {
+    let rankings = sum.rank(definition);
+    add_board(recorder, time, definition, |status, filter| {
+        rankings.select(status, filter)
+    });
+}
+
 /// Adds the first rows of the contest's board to the recorder.
 fn add_board(
     recorder: &mut HistoryRecorder,
     time: Timestamp,
     definition: &Definition,
-    counts: &Counts,
+    select: impl FnOnce(StandingsStatus, StandingsFilter<'_>) -> Standings,
 ) {
     let board = definition
         .tallies
@@ -343,7 +377,7 @@ fn add_board(
         top: Some(MAX_HISTORY_ROWS),
         ..StandingsFilter::default()
     };
-    let standings = Standings::rank(definition, counts, status, filter);
+    let standings = select(status, filter);
 
     let rows = standings
         .tallies

@@ -81,6 +81,9 @@ fn store_unavailable(error: impl Into<StoreError>) -> HttpError {
     let error = error.into();
     tracing::warn!(%error, "request failed: a store is unavailable");
     match error {
+        StoreError::Ballots(error) if error.is_migrating() => HttpError::unavailable(
+            "the ballot log is being converted after an upgrade; votes count meanwhile, so try again in a few minutes",
+        ),
         StoreError::Ballots(_) => {
             HttpError::unavailable("the ballot log does not answer; try again")
         }
@@ -88,11 +91,6 @@ fn store_unavailable(error: impl Into<StoreError>) -> HttpError {
         StoreError::Records(_) => HttpError::unavailable(
             "the records of the contest cannot be read from object storage; try again",
         ),
-        StoreError::Interrupted(_) | StoreError::ClocksDiffer => {
-            HttpError::unavailable(error.to_string())
-        }
+        StoreError::Interrupted(_) => HttpError::unavailable(error.to_string()),
     }
 }
-
-#[cfg(test)]
-mod tests;

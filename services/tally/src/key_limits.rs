@@ -8,6 +8,8 @@
 //! Keys are also registered while a tally cannot become full. A later revision may lower its limit or allow more
 //! values, and existing rows must keep counting.
 //!
+//! Beyond its first rows, a tally also needs room in the [limit of its tenant](crate::tenant_rows).
+//!
 //! Keys are compared in normalized spelling. Earlier versions registered other spellings; such a key is not registered
 //! again.
 //!
@@ -19,40 +21,44 @@
 //! that registered a key is never written, the tally has one row less.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::HashSet,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use ballots::{BallotLog, Error, KeyDigest};
-use contests::{Definition, LedgerEntry, spelling::stored_spellings};
-use parking_lot::Mutex;
+use ballots::{Error, KeyDigest, KeyRegistry};
+use contests::{
+    Definition, Increment, LedgerEntry, definition::Tally, ledger::ROW_BYTES,
+    spelling::stored_spellings,
+};
+
+use crate::{
+    StoreError,
+    round_state::{
+        RoundStates,
+        keys::{RegisteredKeys, SharedKeys},
+    },
+    tenant_rows::TenantRows,
+};
 
 /// Minimum time between two reads of the keys of a full tally.
 const READ_PAUSE: Duration = Duration::from_secs(1);
 
+/// Number of rows of each tally that do not count toward the limit of its tenant, so that one flooded contest does not
+/// cut all others.
+const FREE_ROWS: usize = 10_000;
+
+/// Size of an entry's increments from which further entries take a part of its rows. An entry is one document of MongoDB,
+/// of up to 16 MB, and escapes can double its texts.
+const MAX_ENTRY_BYTES: usize = 6 << 20;
+/// Bytes that the ledger needs for an increment besides its tally and key.
+const INCREMENT_BYTES: usize = 20;
+
 /// Applies the limits of keys to ledger entries.
 pub struct KeyLimits {
-    ballots: Arc<dyn BallotLog>,
-    /// Known keys by contest and tally.
-    by_tally: Mutex<HashMap<(String, String), SharedKeys>>,
-}
-
-type SharedKeys = Arc<tokio::sync::Mutex<RegisteredKeys>>;
-
-/// Registered keys of one tally.
-#[derive(Default)]
-struct RegisteredKeys {
-    digests: HashSet<KeyDigest>,
-    /// First number that is not known to be taken. The number of `digests`, unless a replaced database has left gaps.
-    next: usize,
-    /// Keys that were registered while the tally could not become full. Later batches do not hash them again. Other
-    /// keys are kept only as digests, because a tally by free text can have many long ones.
-    texts: HashSet<String>,
-    /// Time at which the keys were last read because the tally was full.
-    read_at: Option<Instant>,
-    /// True after it was logged that the tally is full.
-    is_full_logged: bool,
+    pub(crate) registry: Arc<dyn KeyRegistry>,
+    pub(crate) tenants: TenantRows,
+    pub(crate) rounds: Arc<RoundStates>,
 }
 
 /// A key with its digest.
@@ -71,13 +77,19 @@ impl<'a> Key<'a> {
 }
 
 impl RegisteredKeys {
+    fn add(&mut self, next_keys: Vec<KeyDigest>) {
+        self.next += next_keys.len();
+        self.digests
+            .extend(next_keys.into_iter().map(KeyDigest::shorten));
+    }
+
     /// Returns true if a key is registered in any spelling.
     fn contains(&self, key: &Key<'_>) -> bool {
-        self.digests.contains(&key.digest)
+        self.digests.contains(&key.digest.shorten())
             || stored_spellings(key.text)
                 .iter()
                 .skip(1)
-                .any(|spelling| self.digests.contains(&KeyDigest::of(spelling)))
+                .any(|spelling| self.digests.contains(&KeyDigest::of(spelling).shorten()))
     }
 
     /// Returns true if the keys of a full tally need not be read again yet.
@@ -87,21 +99,11 @@ impl RegisteredKeys {
 }
 
 impl KeyLimits {
-    pub(crate) fn new(ballots: &Arc<dyn BallotLog>) -> Self {
-        Self {
-            ballots: ballots.clone(),
-            by_tally: Mutex::default(),
-        }
-    }
-
     /// Forgets which keys are registered, because the log's store is another one.
     pub(crate) fn forget_keys(&self) {
-        self.by_tally.lock().clear();
-    }
-
-    /// Frees the memory of the rounds that `keep` does not select.
-    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        self.by_tally.lock().retain(|(contest, _), _| keep(contest));
+        for state in self.rounds.list().values() {
+            state.keys.lock().clear();
+        }
     }
 
     /// Registers new keys. Moves the increments of keys that do not fit to the "others" of their tally.
@@ -109,65 +111,107 @@ impl KeyLimits {
         &self,
         definition: &Definition,
         entry: &mut LedgerEntry,
-    ) -> Result<(), Error> {
+    ) -> Result<(), StoreError> {
         // `ingest` limits such a round, so that every ballot which it has accepted counts.
         if definition.voters.corrections {
             return Ok(());
         }
 
+        let sizes = entry
+            .increments
+            .iter()
+            .map(|one| one.tally.len() + one.key.len() + INCREMENT_BYTES);
+        let is_too_large = sizes.sum::<usize>() > MAX_ENTRY_BYTES;
+        let share = is_too_large.then(|| MAX_ENTRY_BYTES / definition.tallies.len());
+
         // A tally without fields has a single key, so no limit is too low for it.
+        let mut amount = 0;
         for tally in definition
             .tallies
             .iter()
             .filter(|tally| !tally.by.is_empty())
         {
-            self.limit_tally(
-                &tally.name,
-                definition.can_overflow(tally).then_some(tally.max_keys),
-                entry,
-            )
-            .await?;
+            let max_keys = if definition.can_overflow(tally) {
+                tally.max_keys
+            } else {
+                usize::MAX
+            };
+            let mut keys = Vec::from_iter(entry.list_keys(&tally.name));
+            keys.sort();
+            keys.dedup();
+            let postponed = keys.split_off(count_fitting(tally, &keys, share));
+
+            let mut new = Vec::from_iter(keys.into_iter().map(Key::new));
+            amount += self
+                .add_rows(&entry.contest, tally, max_keys, &mut new)
+                .await?
+                .cast_signed();
+
+            // A lower limit than the real one makes a recount follow.
+            let limit = if postponed.is_empty() {
+                tally.max_keys
+            } else {
+                tally.max_keys - 1
+            };
+            let excess = new.iter().map(|key| key.text).chain(postponed);
+            let excess = HashSet::<String>::from_iter(excess.map(str::to_owned));
+            if !excess.is_empty() {
+                entry.merge_excess_keys(&tally.name, limit, |key| !excess.contains(key));
+            }
+        }
+
+        if amount > 0 {
+            entry.increments.push(Increment {
+                tally: ROW_BYTES.to_owned(),
+                key: String::new(),
+                amount,
+            });
+            entry.increments.sort();
         }
         Ok(())
     }
 
-    /// `max_keys` is `None` if the tally cannot become full.
-    async fn limit_tally(
+    /// Registers keys, and leaves only those in `new` that do not fit. Returns the bytes of the new rows that count toward
+    /// the limit of the tenant.
+    async fn add_rows(
         &self,
-        tally: &str,
-        max_keys: Option<usize>,
-        entry: &mut LedgerEntry,
-    ) -> Result<(), Error> {
-        let Some(max_keys) = max_keys else {
-            let registered = self.find_registered(&entry.contest, tally);
-            let mut registered = registered.lock().await;
-            let new = entry
-                .list_keys(tally)
-                .filter(|text| !registered.texts.contains(*text));
-            let new: Vec<Key<'_>> = new
-                .collect::<BTreeSet<_>>()
-                .into_iter()
-                .map(Key::new)
-                .collect();
-            self.register_keys(&entry.contest, tally, usize::MAX, &new, &mut registered)
-                .await?;
-            registered
-                .texts
-                .extend(new.iter().map(|key| key.text.to_owned()));
-            return Ok(());
-        };
-
-        let mut keys: Vec<&str> = entry.list_keys(tally).collect();
-        keys.sort();
-        keys.dedup();
-
-        let excess = self
-            .find_excess_keys(&entry.contest, tally, max_keys, &keys)
-            .await?;
-        if !excess.is_empty() {
-            entry.merge_excess_keys(tally, |key| !excess.contains(key));
+        contest: &str,
+        tally: &Tally,
+        mut max_keys: usize,
+        new: &mut Vec<Key<'_>>,
+    ) -> Result<u64, StoreError> {
+        let registered = self.find_registered(contest, &tally.name);
+        let mut registered = registered.lock().await;
+        new.retain(|key| !registered.contains(key));
+        if new.is_empty() {
+            return Ok(0);
         }
-        Ok(())
+
+        // A process that has just started learns the size of the tally here.
+        if registered.next == 0 {
+            let known = self
+                .registry
+                .register_keys(contest, &tally.name, 0, &[])
+                .await?;
+            registered.add(known);
+        }
+        let mut room = None;
+        if max_keys.min(registered.digests.len() + new.len()) > FREE_ROWS {
+            let room = room.insert(self.tenants.find_room(contest).await?);
+            if room.is_empty() {
+                max_keys = FREE_ROWS;
+            }
+        }
+
+        let own = self
+            .register_keys(contest, &tally.name, max_keys, new, &mut registered)
+            .await?;
+        let paid = own.iter().filter(|(number, _)| *number >= FREE_ROWS);
+        let bytes = paid.map(|(_, key)| tally.estimate_row_bytes(key)).sum();
+        if let Some(room) = room {
+            room.spend(bytes);
+        }
+        Ok(bytes)
     }
 
     /// Registers different keys until a name of counters has `max_keys`. Returns those that do not fit.
@@ -180,53 +224,58 @@ impl KeyLimits {
     ) -> Result<HashSet<String>, Error> {
         let registered = self.find_registered(contest, tally);
         let mut registered = registered.lock().await;
-        let keys: Vec<Key<'_>> = keys.iter().copied().map(Key::new).collect();
-        self.register_keys(contest, tally, max_keys, &keys, &mut registered)
+        let mut new = Vec::from_iter(keys.iter().copied().map(Key::new));
+        self.register_keys(contest, tally, max_keys, &mut new, &mut registered)
             .await?;
-        Ok(keys
-            .iter()
-            .filter(|key| !registered.contains(key))
-            .map(|key| key.text.to_owned())
-            .collect())
+        Ok(new.iter().map(|key| key.text.to_owned()).collect())
     }
 
     fn find_registered(&self, contest: &str, tally: &str) -> SharedKeys {
-        self.by_tally
+        let state = self.rounds.open(contest);
+        state
+            .keys
             .lock()
-            .entry((contest.to_owned(), tally.to_owned()))
+            .entry(tally.to_owned())
             .or_default()
             .clone()
     }
 
-    /// Registers those of `keys` that are new, until the tally has `max_keys`.
-    async fn register_keys(
+    /// Registers keys until the tally has `max_keys`, and leaves only those in `new` that do not fit. Returns those that
+    /// no other process had registered, with their numbers.
+    async fn register_keys<'k>(
         &self,
         contest: &str,
         tally: &str,
         max_keys: usize,
-        keys: &[Key<'_>],
+        new: &mut Vec<Key<'k>>,
         registered: &mut RegisteredKeys,
-    ) -> Result<(), Error> {
-        let mut new: Vec<&Key<'_>> = keys.iter().collect();
+    ) -> Result<Vec<(usize, &'k str)>, Error> {
+        let mut own = Vec::new();
         loop {
             new.retain(|key| !registered.contains(key));
             let next = registered.next;
             let free = max_keys.saturating_sub(registered.digests.len());
             if new.is_empty() || (free == 0 && registered.is_recent()) {
-                return Ok(());
+                return Ok(own);
             }
 
             // Empty if the tally is full. The call then returns the keys that other processes have registered under a
             // revision with a higher limit.
             let candidates: Vec<KeyDigest> = new.iter().take(free).map(|key| key.digest).collect();
             let added = self
-                .ballots
+                .registry
                 .register_keys(contest, tally, next, &candidates)
                 .await?;
 
             // If another process registered keys first, these are in `added` too, and the loop tries the rest again.
-            registered.next += added.len();
-            registered.digests.extend(added);
+            if free > 0 {
+                let same = new
+                    .iter()
+                    .zip(&added)
+                    .take_while(|(key, added)| key.digest == **added);
+                own.extend((next..).zip(same.map(|(key, _)| key.text)));
+            }
+            registered.add(added);
 
             if free == 0 {
                 registered.read_at = Some(Instant::now());
@@ -240,6 +289,21 @@ impl KeyLimits {
             }
         }
     }
+}
+
+/// Returns how many of a tally's keys fit into its share of an entry.
+fn count_fitting(tally: &Tally, keys: &[&str], share: Option<usize>) -> usize {
+    // With one row, the limit leaves little of the entry.
+    let (Some(share), 2..) = (share, tally.max_keys) else {
+        return keys.len();
+    };
+
+    let mut bytes = 0;
+    let fitting = keys.iter().take_while(|key| {
+        bytes += tally.estimate_row_bytes(key);
+        bytes <= share as u64
+    });
+    fitting.count()
 }
 
 /// Logs once that a tally is full, because many ballots may follow.

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use ballots::BallotLog;
+use ballots::Coordination;
 use futures::future::BoxFuture;
 use tokio::time::sleep;
 use uuid::Uuid;
@@ -16,16 +16,16 @@ const ATTEMPT_PAUSE: Duration = Duration::from_secs(1);
 
 /// Lease of one kind of work.
 pub(crate) struct WorkLease {
-    ballots: Arc<dyn BallotLog>,
+    ballots: Arc<dyn Coordination>,
     name: &'static str,
     /// Id of this process. Locked while one of its tasks has the lease, or waits for it.
     holder: tokio::sync::Mutex<Uuid>,
 }
 
 impl WorkLease {
-    pub(crate) fn new(ballots: &Arc<dyn BallotLog>, name: &'static str) -> Self {
+    pub(crate) fn new(ballots: Arc<dyn Coordination>, name: &'static str) -> Self {
         Self {
-            ballots: ballots.clone(),
+            ballots,
             name,
             holder: Uuid::now_v7().into(),
         }

@@ -1,5 +1,5 @@
-//! Cache of the contests in the ledger, at most 1 s old, with the slots and the generation of their counters. Each
-//! rebuild of a contest's counters starts the next generation.
+//! Cache of the contests in the ledger, at most 1 s old, with the generation of their counters. Each rebuild of a
+//! contest's counters starts the next generation.
 
 use std::{
     collections::HashMap,
@@ -7,8 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::{BallotLog, LedgerContest};
-use counters::{CounterSlot, CounterStore};
+use ballots::{Error, Ledger, LedgerContest};
+use counters::CounterSet;
 use parking_lot::Mutex;
 
 /// Maximum age of the cache. After a rebuild has switched to a new generation, other processes may still count in the
@@ -18,98 +18,74 @@ pub const MAX_CACHE_AGE: Duration = Duration::from_secs(1);
 
 /// Cached contests of the ledger.
 pub struct LedgerContestCache {
-    ballots: Arc<dyn BallotLog>,
-    /// Contests as last read, by name, with the time of the read.
-    last_read: Mutex<Option<(Instant, HashMap<String, LedgerContest>)>>,
+    ledger: Arc<dyn Ledger>,
+    /// Generations as last read, by contest.
+    generations: Mutex<HashMap<String, u32>>,
+    /// Time of that read.
+    read_at: Mutex<Option<Instant>>,
 }
 
 impl LedgerContestCache {
-    pub(crate) fn new(ballots: &Arc<dyn BallotLog>) -> Self {
+    pub(crate) fn new(ledger: Arc<dyn Ledger>) -> Self {
         Self {
-            ballots: ballots.clone(),
-            last_read: Mutex::default(),
+            ledger,
+            generations: Mutex::default(),
+            read_at: Mutex::default(),
         }
     }
 
-    /// Discards the cached answer if it lacks one of these slots.
-    pub(crate) fn discard_if_slot_missing<'a>(
-        &self,
-        mut used: impl Iterator<Item = (&'a str, u16)>,
-    ) {
-        let mut kept = self.last_read.lock();
-        let Some((_, known)) = &*kept else { return };
-        if !used.all(|(contest, slot)| {
-            known
-                .get(contest)
-                .is_some_and(|known| known.slots.contains(&slot))
-        }) {
-            *kept = None;
-        }
+    /// Reads all contests again.
+    pub(crate) async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error> {
+        let contests = self.ledger.list_contests().await?;
+        let generations = contests
+            .iter()
+            .map(|known| (known.name.clone(), known.generation));
+        *self.generations.lock() = generations.collect();
+        *self.read_at.lock() = Some(Instant::now());
+        Ok(contests)
     }
 
-    /// Like [`Self::find_contest`], but falls back to the last answer if the ledger does not answer. Only for reading.
-    pub(crate) async fn find_contest_or_last(
-        &self,
-        contest: &str,
-    ) -> Result<LedgerContest, ballots::Error> {
-        let error = match self.find_contest(contest).await {
-            Ok(known) => return Ok(known),
-            Err(error) => error,
-        };
-
-        let kept = self.last_read.lock();
-        let last = kept
-            .as_ref()
-            .and_then(|(_, known)| known.get(contest).cloned());
-        last.ok_or(error)
-    }
-
-    /// Returns a contest's generation and slots. A contest without entries has its first generation and no slots.
-    pub(crate) async fn find_contest(
-        &self,
-        contest: &str,
-    ) -> Result<LedgerContest, ballots::Error> {
-        let first = || LedgerContest {
-            name: contest.to_owned(),
-            generation: 1,
-            slots: vec![],
-        };
+    /// Returns the current counters of a contest; `None` if it has no entries.
+    pub(crate) async fn find_counters(&self, contest: &str) -> Result<Option<CounterSet>, Error> {
+        if self
+            .read_at
+            .lock()
+            .is_none_or(|at| at.elapsed() >= MAX_CACHE_AGE)
         {
-            let kept = self.last_read.lock();
-            if let Some((at, known)) = &*kept
-                && at.elapsed() < MAX_CACHE_AGE
-            {
-                return Ok(known.get(contest).cloned().unwrap_or_else(first));
-            }
+            self.list_contests().await?;
         }
+        Ok(self.find_cached(contest))
+    }
 
-        let known: HashMap<_, _> = self
-            .ballots
-            .list_contests()
+    /// Returns the current counters of a contest that has entries.
+    pub(crate) async fn expect_counters(&self, contest: &str) -> Result<CounterSet, Error> {
+        if self.find_cached(contest).is_none() {
+            self.list_contests().await?;
+        }
+        Ok(self
+            .find_counters(contest)
             .await?
-            .into_iter()
-            .map(|known| (known.name.clone(), known))
-            .collect();
-        let found = known.get(contest).cloned().unwrap_or_else(first);
-        *self.last_read.lock() = Some((Instant::now(), known));
-        Ok(found)
+            .unwrap_or_else(|| CounterSet {
+                contest: contest.to_owned(),
+                generation: 1,
+            }))
     }
-}
 
-/// Returns a slot of a contest's current counters.
-pub(crate) fn counter_slot(contest: &LedgerContest, slot: u16) -> CounterSlot {
-    CounterSlot {
-        contest: contest.name.clone(),
-        generation: contest.generation,
-        slot,
+    /// Like [`Self::find_counters`], but falls back to the last answer if the ledger does not answer. Only for reading.
+    pub(crate) async fn find_counters_or_last(
+        &self,
+        contest: &str,
+    ) -> Result<Option<CounterSet>, Error> {
+        match self.find_counters(contest).await {
+            Err(error) => self.find_cached(contest).map(Some).ok_or(error),
+            found => found,
+        }
     }
-}
 
-/// Returns the number of batches in a slot's counters, which the store calls their version.
-pub(crate) async fn read_batch_count(
-    counters: &dyn CounterStore,
-    contest: &LedgerContest,
-    slot: u16,
-) -> Result<u64, task_states::Error> {
-    counters.read_version(&counter_slot(contest, slot)).await
+    fn find_cached(&self, contest: &str) -> Option<CounterSet> {
+        Some(CounterSet {
+            contest: contest.to_owned(),
+            generation: *self.generations.lock().get(contest)?,
+        })
+    }
 }

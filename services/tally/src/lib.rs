@@ -4,15 +4,16 @@
 //! change, and counters are a cache of the ledger. Any process may repeat any step at any time. Only ingest decides
 //! whether a contest was open.
 //!
-//! `batch_handler` receives batches, and `batch_counter` counts them. `sweep` repeats ledger entries until the counters
-//! hold them permanently. `audit` sums up the ledger, and `completeness` proves that it has every accepted ballot.
+//! `batch_handler` receives batches, and `batch_counter` counts them. `repair` fits the counters to the ledger, for
+//! readers and in each `sweep`. `audit` sums up the ledger, and `completeness` proves that it has every accepted ballot.
 //! `catch_up` counts earlier ballots for tallies that were added later.
 //! `standings` combines the audits with `counter_cache`, and `history` records how standings change. `resting` ends all
 //! that for contests that are over, `erasure` removes deleted ones, and `forgetting` removes a voter.
 //!
 //! Below the HTTP handlers, a `contest` is the [log name](contests::round) of one of its rounds.
 //!
-//! Each part owns its state, and holds only the stores and parts that it uses. [`TallyService::new`] connects them.
+//! Each part holds only the stores and parts that it uses. The data of a round is in its `round_state`.
+//! [`TallyService::new`] connects them.
 
 mod announcer;
 mod audit;
@@ -27,21 +28,25 @@ mod counter_cache;
 mod definitions;
 mod erasure;
 mod error;
+mod finalizer;
 mod forgetting;
 mod history;
 mod http;
 mod key_limits;
 mod lease;
 mod ledger_contests;
-mod rebuild;
+mod migration;
 mod regular_audits;
+mod repair;
 mod replacements;
 mod resting;
+mod round_state;
+mod seals;
 mod standings;
 mod stores;
 mod sweep;
-#[cfg(test)]
-mod tests;
+mod tenant_rows;
+mod timed_audit;
 mod verdicts;
 mod verify;
 
@@ -52,14 +57,13 @@ use std::{
 };
 
 use anyhow::Context as _;
-use ballots::BallotLog;
+use ballots::BallotStore;
 use bootstrap::{CoreContext, Secret, app, listen, serve};
 use contests::{
     Audit, Definition, Gate,
     api::{SharedAddress, VerifyResult},
 };
 use counters::CounterStore;
-use jiff::{SignedDuration, Timestamp};
 use messaging::topology::ballot_groups;
 use tokio::{
     sync::{Notify, watch},
@@ -72,8 +76,8 @@ pub use batch_counter::{BatchCounter, CountError, DeliveredBatch, EntryResult, R
 pub use batch_handler::BatchHandler;
 pub use error::StoreError;
 pub use http::audience::audience_routes;
-pub use rebuild::RebuildResult;
-pub use stores::{check_settle_seconds, connect_ballot_log};
+pub use repair::{RebuildResult, RepairResult};
+pub use stores::connect_ballot_log;
 
 use crate::{
     announcer::EndAnnouncer,
@@ -83,17 +87,21 @@ use crate::{
     counter_cache::CounterCache,
     definitions::DefinitionCache,
     erasure::{ContestEraser, RoundEraser},
+    finalizer::Finalizer,
     forgetting::VoterForgetter,
     history::Histories,
     http::standings::{SharedStreams, StandingsCache},
     key_limits::KeyLimits,
     lease::WorkLease,
     ledger_contests::LedgerContestCache,
-    rebuild::Rebuilder,
     regular_audits::RegularAudits,
+    repair::Repairer,
     resting::RestKeeper,
+    round_state::RoundStates,
+    seals::Seals,
     standings::{StandingsData, StandingsReader},
-    sweep::{SweepResult, SweepScope, Sweeper},
+    sweep::{SweepScope, Sweeper},
+    tenant_rows::TenantRows,
     verdicts::VerdictReader,
     verify::ContestVerifier,
 };
@@ -108,19 +116,15 @@ bootstrap::settings! {
         mongo: Secret = Secret::default(),
         /// Seconds between two sweeps of the ledger.
         sweep_seconds: u64 = 10,
-        /// Seconds after which a counted batch is considered permanently stored in Redis. Must be longer than any
-        /// fail-over of Redis, and at least 10. The clocks of tally and Redis must differ by less than half of this
-        /// time, and by less than 60 seconds.
-        settle_seconds: u64 = 120,
         /// Seconds of silence after which a tally process is considered gone. Must be longer than the broker needs to
         /// deliver the batches of that process to others.
         gone_seconds: u64 = 75,
+        /// Megabytes of Redis for the rows of one tenant's rankings, beyond the first 10,000 of each. A row takes about 75
+        /// bytes, and twice as much with `best` or `average`. Further rows are cut.
+        tenant_row_megabytes: u32 = 256,
     }
     missing: stores::find_missing_settings
 }
-
-/// Maximum time between reading an entry that is not durable and counting it.
-const MAX_COUNT_DELAY: SignedDuration = SignedDuration::from_secs(60);
 
 /// Interval at which unused contests are dropped from memory.
 const MEMORY_INTERVAL: Duration = Duration::from_secs(10);
@@ -129,7 +133,7 @@ const MEMORY_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub struct Stores {
     /// Ballot log and ledger.
-    pub ballots: Arc<dyn BallotLog>,
+    pub ballots: Arc<dyn BallotStore>,
     /// Contest counters.
     pub counters: Arc<dyn CounterStore>,
 }
@@ -144,10 +148,11 @@ struct ServiceParts {
     in_flight: Arc<InFlightTracker>,
     report_publisher: ReportPublisher,
     definitions: Arc<DefinitionCache>,
+    rounds: Arc<RoundStates>,
     counter_cache: Arc<CounterCache>,
     batch_counter: BatchCounter,
     sweeper: Sweeper,
-    rebuilder: Arc<Rebuilder>,
+    repairer: Arc<Repairer>,
     eraser: ContestEraser,
     forgetter: Arc<VoterForgetter>,
     verifier: ContestVerifier,
@@ -167,38 +172,71 @@ impl TallyService {
     pub fn new(context: &CoreContext, stores: Stores, config: &Config) -> Self {
         let ballots = &stores.ballots;
         let bus = &context.bus;
-        let settle_time = Duration::from_secs(config.settle_seconds);
         let gone_after = Duration::from_secs(config.gone_seconds);
 
         let definitions = Arc::new(DefinitionCache::new(&context.contest_records()));
-        let ledger_contests = Arc::new(LedgerContestCache::new(ballots));
-        let counter_cache = Arc::new(CounterCache::new(&stores, &ledger_contests));
+        let rounds = Arc::new(RoundStates::default());
+        let ledger_contests = Arc::new(LedgerContestCache::new(ballots.clone()));
         let eraser = RoundEraser::new(&stores, &definitions.catalog);
-        let rebuilder = Arc::new(Rebuilder::new(&eraser, settle_time));
+        let repairer = Arc::new(Repairer {
+            stores: stores.clone(),
+            ledger_contests: ledger_contests.clone(),
+            eraser: eraser.clone(),
+            rounds: rounds.clone(),
+        });
+        let counter_cache = Arc::new(CounterCache {
+            stores: stores.clone(),
+            ledger_contests: ledger_contests.clone(),
+            repairer: repairer.clone(),
+            rounds: rounds.clone(),
+        });
 
         let in_flight = Arc::new(InFlightTracker::default());
-        let processes = Arc::new(CountingProcesses::new(ballots, bus, &in_flight, gone_after));
+        let processes = Arc::new(CountingProcesses::new(
+            ballots.clone(),
+            bus,
+            &in_flight,
+            gone_after,
+        ));
         let prover = CompletenessProver::new(bus, &in_flight, &processes);
+        let seals = Arc::new(Seals {
+            ledger: ballots.clone(),
+            definitions: definitions.clone(),
+            rounds: rounds.clone(),
+        });
         let auditor = Arc::new(Auditor::new(
             ballots,
             context.contest_records(),
             &definitions,
+            &seals,
             prover,
+            &rounds,
         ));
 
         let batch_counter = BatchCounter {
             stores: stores.clone(),
             bus: bus.clone(),
             definitions: definitions.clone(),
+            seals: seals.clone(),
             ledger_contests: ledger_contests.clone(),
-            key_limits: Arc::new(KeyLimits::new(ballots)),
+            key_limits: Arc::new(KeyLimits {
+                registry: ballots.clone(),
+                tenants: TenantRows {
+                    counters: stores.counters.clone(),
+                    ledger_contests: ledger_contests.clone(),
+                    definitions: definitions.clone(),
+                    max_bytes: i64::from(config.tenant_row_megabytes) * 1_000_000,
+                    by_tenant: parking_lot::Mutex::default(),
+                },
+                rounds: rounds.clone(),
+            }),
             counter_cache: counter_cache.clone(),
             eraser: eraser.clone(),
-            settle_time,
+            rounds: rounds.clone(),
         };
 
         let histories = Arc::new(Histories::new(
-            ballots,
+            ballots.clone(),
             &definitions,
             &counter_cache,
             &processes,
@@ -207,7 +245,14 @@ impl TallyService {
             definitions: definitions.clone(),
             counter_cache: counter_cache.clone(),
             auditor: auditor.clone(),
-            announcer: EndAnnouncer::new(context, &definitions),
+            finalizer: Arc::new(Finalizer {
+                seals: seals.clone(),
+                auditor: auditor.clone(),
+                counter_cache: counter_cache.clone(),
+                announcer: EndAnnouncer::new(context, &definitions, &rounds),
+                rounds: rounds.clone(),
+            }),
+            seals,
             catch_up: Arc::new(CatchUp::new(&batch_counter, &context.stopping)),
         });
         let standings_cache = Arc::new(StandingsCache::new(&definitions, &standings, &histories));
@@ -227,10 +272,10 @@ impl TallyService {
                 context: context.clone(),
                 stores: stores.clone(),
                 definitions: definitions.clone(),
-                rebuilder: rebuilder.clone(),
-                lease: WorkLease::new(ballots, "forgetting"),
+                repairer: repairer.clone(),
+                lease: WorkLease::new(ballots.clone(), "forgetting"),
             }),
-            sweeper: Sweeper::new(&eraser, &definitions, &rebuilder, &processes, settle_time),
+            sweeper: Sweeper::new(&definitions, &repairer, &processes),
             verifier: ContestVerifier {
                 stores: stores.clone(),
                 catch_up: standings.catch_up.clone(),
@@ -261,12 +306,17 @@ impl TallyService {
                 &context.stopping,
             )),
             shared_address: OnceLock::new(),
-            verdicts: VerdictReader::new(ballots, &counter_cache),
+            verdicts: VerdictReader {
+                keys: ballots.clone(),
+                counter_cache: counter_cache.clone(),
+                rounds: rounds.clone(),
+            },
             stores,
             counter_cache,
+            rounds,
             in_flight,
             definitions,
-            rebuilder,
+            repairer,
             auditor,
             standings,
             histories,
@@ -338,6 +388,12 @@ impl TallyService {
         self.0.auditor.audit(contest).await
     }
 
+    /// Counts a round's lost batches, or frees their ids and places, because their loss is being accepted.
+    pub async fn resolve_lost(&self, contest: &str) -> Result<(), StoreError> {
+        let counter = &self.0.batch_counter;
+        counter.resolve_lost(contest, &self.0.auditor).await
+    }
+
     /// Runs the regular audits once. They repeat only the audits of contests that may have changed.
     pub async fn audit_all(&self) -> Result<(), StoreError> {
         self.0.regular_audits.audit_all().await.map(drop)
@@ -351,16 +407,15 @@ impl TallyService {
     /// Rebuilds the counters from the whole ledger, or waits for a running rebuild in this process. Then counts the
     /// earlier ballots that tallies lack. Each step continues even if all callers stop waiting.
     pub async fn rebuild(&self, contest: &str) -> Result<RebuildResult, StoreError> {
-        let rebuilt = self.0.rebuilder.rebuild(contest).await?;
+        let rebuilt = self.0.repairer.rebuild(contest).await?;
         if let Some(contest) = self.0.definitions.read_round(contest).await? {
             self.0.standings.catch_up.complete_round(&contest).await?;
         }
         Ok(rebuilt)
     }
 
-    /// Sweeps all contests once. Applies only entries that are old enough to become durable. Applies new ones too after
-    /// a loss, and if the counters must be compared with the ledger.
-    pub async fn sweep(&self, after_loss: bool) -> Result<SweepResult, StoreError> {
+    /// Sweeps all contests once; those that rest only `after_loss`.
+    pub async fn sweep(&self, after_loss: bool) -> Result<RepairResult, StoreError> {
         self.0
             .sweeper
             .sweep(if after_loss {
@@ -378,33 +433,9 @@ async fn free_memory_regularly(parts: &ServiceParts) {
     loop {
         tokio::time::sleep(MEMORY_INTERVAL).await;
         parts.definitions.retain_contests(keep);
-        parts.auditor.retain_rounds(keep);
+        parts.rounds.retain(keep);
         parts.report_publisher.processes.retain_rounds(keep);
-        parts.counter_cache.retain_rounds(keep);
-        parts.batch_counter.key_limits.retain_rounds(keep);
-        parts.verdicts.retain_rounds(keep);
-        parts.standings.announcer.retain_rounds(keep);
-        parts.standings.catch_up.retain_rounds(keep);
         parts.standings_cache.retain_rounds(keep);
-    }
-}
-
-/// Returns the deadline for counting entries that are read after this call: see [`choose_count_delay`].
-fn counting_deadline(settle_time: Duration) -> Timestamp {
-    Timestamp::now() + choose_count_delay(settle_time, MAX_COUNT_DELAY)
-}
-
-/// Returns how much time may pass between reading an entry that is not durable and counting it.
-///
-/// In the meantime, another process may mark the entry as durable. `settle_time` later, the counters may forget that
-/// they contain the entry, and would count it again. So only half of `settle_time` is allowed; the other half is left
-/// for clock differences. Returns `limit` if `settle_time` is 0, as in tests.
-fn choose_count_delay(settle_time: Duration, limit: SignedDuration) -> SignedDuration {
-    let half = SignedDuration::try_from(settle_time / 2).unwrap_or(SignedDuration::MAX);
-    if half.is_zero() {
-        limit
-    } else {
-        limit.min(half)
     }
 }
 
@@ -503,6 +534,7 @@ pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: Cance
             parts.definitions.catalog.follow_changes(&shutdown),
             Box::pin(parts.eraser.erase_regularly(&shutdown)),
             Box::pin(parts.forgetter.continue_regularly(&shutdown)),
+            Box::pin(migration::migrate_when_needed(&parts.stores)),
             free_memory_regularly(parts)
         )
     }));

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::BallotLog;
+use ballots::Ledger;
 use bootstrap::Periodic;
 use contest_records::{AcceptedListing, ContestRecords, CountSource};
 use contests::{definition::RESERVED_NAME, round::strip_round};
@@ -17,10 +17,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     StoreError,
-    audit::{AuditReuse, Auditor, TimedAudit},
-    definitions::{CurrentContest, DefinitionCache},
+    audit::{AuditReuse, Auditor},
+    definitions::DefinitionCache,
     resting::RestKeeper,
     standings::StandingsReader,
+    timed_audit::TimedAudit,
 };
 
 /// Interval of audits without a request. They feed the alerts on lost ballots and on audits that do not settle.
@@ -40,7 +41,7 @@ const LOG_TARGET: &str = "tally::audit";
 
 /// Runs the audits that nobody requests.
 pub struct RegularAudits {
-    pub(crate) ballots: Arc<dyn BallotLog>,
+    pub(crate) ballots: Arc<dyn Ledger>,
     pub(crate) records: ContestRecords,
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) auditor: Arc<Auditor>,
@@ -73,7 +74,7 @@ impl RegularAudits {
             .woken_by(&self.due);
         tokio::join!(
             audits.run(&shutdown, || self.audit_until_conclusive()),
-            shutdown.run_until_cancelled(self.standings.announcer.announce_ends())
+            shutdown.run_until_cancelled(self.standings.finalizer.announcer.announce_ends())
         );
     }
 
@@ -153,10 +154,8 @@ impl RegularAudits {
             .iter()
             .filter(|name| catalog.is_active(name))
             .chain(&counted);
-        for name in active
-            .map(|name| strip_round(name))
-            .collect::<BTreeSet<_>>()
-        {
+        let active: BTreeSet<&str> = active.map(|name| strip_round(name)).collect();
+        for name in &active {
             let current = match self.definitions.read_current(name).await {
                 Ok(Some(current)) => current,
                 Ok(None) => continue,
@@ -169,6 +168,10 @@ impl RegularAudits {
                 self.check_final(&current.log_name(), asked, listing.as_ref())
                     .await;
             }
+        }
+
+        // Last, so that all contests become final at the same time.
+        for name in active {
             if let Err(error) = self.rests.update_rest(name).await {
                 tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not find out whether the contest rests");
             }
@@ -264,7 +267,7 @@ impl RegularAudits {
     /// Finds out whether a closed contest is final, so that lists show it even if nobody reads its standings. Reuses an
     /// audit that was asked for at `asked` or later.
     async fn check_final(&self, contest: &str, asked: Instant, listing: Option<&AcceptedListing>) {
-        let CurrentContest { definition, gate } = match self.definitions.read_round(contest).await {
+        let current = match self.definitions.read_round(contest).await {
             Ok(Some(current)) => current,
             Ok(None) => return,
             Err(error) => {
@@ -272,15 +275,16 @@ impl RegularAudits {
                 return;
             }
         };
-        if gate
-            .closed_since(&definition.open, Timestamp::now())
+        if current
+            .gate
+            .closed_since(&current.definition.open, Timestamp::now())
             .is_none()
         {
             return;
         }
 
-        // Reading the standings of a final contest also records that it is final. This needs a recent audit.
-        let is_final = self.auditor.is_known_final(&definition, &gate).await;
+        // Checking the standings also makes them final. This needs a recent audit.
+        let is_final = self.standings.is_known_final(&current).await;
         let reuse = if is_final {
             AuditReuse::IfQuiet
         } else {
@@ -292,11 +296,7 @@ impl RegularAudits {
             .await
         {
             Ok(audited) if is_final && audited.ended < asked => Ok(()),
-            Ok(_) => self
-                .standings
-                .read_standings_data(definition, &gate)
-                .await
-                .map(drop),
+            Ok(_) => self.standings.check_standings(&current).await.map(drop),
             Err(error) => Err(error),
         };
 

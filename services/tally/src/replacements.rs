@@ -36,9 +36,8 @@ async fn handle_replacement(
         return Ok(());
     }
 
-    parts.auditor.forget_final_contests();
+    parts.auditor.forget_settled_audits();
     parts.batch_counter.key_limits.forget_keys();
-    parts.sweeper.forget_earlier_sweeps();
     for contest in parts.stores.ballots.list_contests().await? {
         parts.definitions.catalog.note_use(&contest.name);
     }

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use ballots::{BallotLog, LedgerContest, LogQuery};
+use ballots::{BallotStore, LedgerContest, LogQuery};
 use contest_records::{CatalogChange, CatalogEvent, NameDigest, Rest};
 use contests::{NumberedGate, gate::ContestState, round::strip_round};
 use jiff::{SignedDuration, Timestamp};
@@ -24,7 +24,7 @@ const WITHDRAWAL_TIME: SignedDuration = SignedDuration::from_mins(2);
 
 /// Records in the catalog which contests rest.
 pub(crate) struct RestKeeper {
-    pub(crate) ballots: Arc<dyn BallotLog>,
+    pub(crate) ballots: Arc<dyn BallotStore>,
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) auditor: Arc<Auditor>,
     pub(crate) standings: Arc<StandingsReader>,
@@ -58,18 +58,54 @@ impl RestKeeper {
         Ok(())
     }
 
+    /// Returns the number of ledger entries of a round that is final, once its end is announced.
+    async fn find_final_batches(
+        &self,
+        contest: &CurrentContest,
+        close: ContestClose,
+    ) -> Result<Option<u64>, StoreError> {
+        let StandingsReader {
+            seals, finalizer, ..
+        } = &*self.standings;
+        let log_name = contest.log_name();
+        finalizer.wait(&log_name).await;
+
+        let unread = self
+            .definitions
+            .read_unread(&contest.definition, &contest.gate)
+            .await?;
+        let result = seals.read_result(&log_name, close).await?;
+        let (Some(result), false) = (result, unread.need_decision()) else {
+            return Ok(None);
+        };
+
+        // The process that stored the result may have ended before it announced it.
+        finalizer.note_end(&log_name, close, result);
+        let is_resting = self
+            .definitions
+            .catalog
+            .log
+            .last()
+            .find_rest(&contest.definition.name)
+            .is_some();
+        if !is_resting && finalizer.announcer.is_pending(&log_name) {
+            return Ok(None);
+        }
+
+        let latest = self.auditor.find_latest_audit(&log_name);
+        Ok(Some(latest.map_or(result.version, |latest| {
+            latest.audit.totals.batches
+        })))
+    }
+
     async fn find_rest(&self, contest: &CurrentContest) -> Result<Option<Rest>, StoreError> {
         let CurrentContest { definition, gate } = contest;
         let now = Timestamp::now();
-        let close = ContestClose::find(&self.definitions, definition, gate, now).await;
+        let close = ContestClose::find(&self.definitions, contest).await?;
         let log_name = contest.log_name();
 
         let batches = match (gate.state_at(&definition.open, now), close) {
-            (ContestState::Closed, Some(close))
-                if !self.standings.announcer.is_pending(&log_name) =>
-            {
-                self.auditor.find_final_batches(&log_name, close)
-            }
+            (ContestState::Closed, Some(close)) => self.find_final_batches(contest, close).await?,
             (ContestState::Withdrawn, _)
                 if gate
                     .withdrawn
@@ -122,7 +158,7 @@ impl RestKeeper {
 
 /// Has the resting contests audited whose ledger lacks batches, for example because it was restored from a backup.
 pub(crate) async fn check_resting_ledgers(
-    ballots: &dyn BallotLog,
+    ballots: &dyn BallotStore,
     catalog: &ContestCatalog,
     rounds: &[LedgerContest],
 ) -> Result<(), ballots::Error> {
@@ -133,11 +169,7 @@ pub(crate) async fn check_resting_ledgers(
             .find_unused_rest(&round.name)
             .filter(|rest| rest.batches > 0)
         {
-            let batches: u64 = ballots
-                .count_durable_entries(&round.name, round.generation)
-                .await?
-                .values()
-                .sum();
+            let batches = ballots.sum_ledger(&round.name).await?.totals.batches;
             *is_complete.entry(strip_round(&round.name)).or_default() |= batches == rest.batches;
         }
     }
@@ -151,7 +183,7 @@ pub(crate) async fn check_resting_ledgers(
 
 /// Returns true if `retention` is due for a ballot of a round before the next check but one.
 pub(crate) async fn has_expiring_ballots(
-    ballots: &dyn BallotLog,
+    ballots: &dyn BallotStore,
     log_name: &str,
     retention: Option<Duration>,
 ) -> Result<bool, ballots::Error> {
@@ -168,8 +200,12 @@ pub(crate) async fn has_expiring_ballots(
                 ..LogQuery::default()
             },
         )
-        .await?;
-    Ok(!page.rows.is_empty())
+        .await;
+    match page {
+        // The next check finds them. An error would end the sweep of all contests.
+        Err(error) if error.is_migrating() => Ok(false),
+        page => Ok(!page?.rows.is_empty()),
+    }
 }
 
 /// Clears the time of a rest, so that a comparison ignores it.

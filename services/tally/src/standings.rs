@@ -1,39 +1,33 @@
 //! Combines counters and audits into the data of standings, and decides whether they are settled or final.
 //!
 //! `batches` is the number of batches that the counters contain. The ledger has one entry per batch, so the counters
-//! are complete when they contain as many batches as the ledger has entries. Standings publish the number as `version`.
+//! are complete when they contain as many batches as the ledger has entries. `version` leaves out the late ones.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use contests::{
     Definition, Gate, Standings,
     catch_up::Coverage,
+    seal::FinalResult,
     standings::{StandingsFilter, StandingsHistory, StandingsStatus},
-    unread::UnreadRecords,
 };
 use jiff::Timestamp;
-use task_records::ContestEnd;
 
 use crate::{
     StoreError,
-    announcer::EndAnnouncer,
-    audit::{Auditor, TimedAudit},
+    audit::Auditor,
     catch_up::CatchUp,
     contest_close::ContestClose,
-    counter_cache::{CounterCache, SharedRankings},
+    counter_cache::{CounterCache, unfinished_repair},
     definitions::{CurrentContest, DefinitionCache},
+    finalizer::Finalizer,
+    round_state::counters::CountsSum,
+    round_state::counters::SharedRankings,
+    seals::Seals,
 };
-
-/// How far the standings may still change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Finality {
-    /// Accepted ballots may be missing.
-    Provisional,
-    /// All accepted ballots are counted, but more may follow.
-    Settled,
-    /// No more ballots will follow.
-    Final,
-}
 
 /// Data from which standings are made.
 #[derive(Clone)]
@@ -42,13 +36,13 @@ pub struct StandingsData {
     pub definition: Arc<Definition>,
     /// Log name of the round.
     pub(crate) log_name: String,
-    /// Rankings of the sum over all slots.
+    /// Rankings of the counts.
     rankings: Arc<SharedRankings>,
     /// What the rankings lack.
     coverage: Arc<Coverage>,
     /// State of the contest, whether it is settled, and the number of batches as `version`.
     pub status: StandingsStatus,
-    /// True if the standings are final: settled long enough after the close.
+    /// True if these are the standings that the seal of the round names.
     pub is_final: bool,
     /// Time taken to read and add up the counts.
     pub took: Duration,
@@ -57,7 +51,7 @@ pub struct StandingsData {
 }
 
 impl StandingsData {
-    /// Returns the sum over all slots.
+    /// Returns the counts.
     pub fn counts(&self) -> &contests::standings::Counts {
         self.rankings.counts()
     }
@@ -66,18 +60,39 @@ impl StandingsData {
     pub fn rank(&self, filter: StandingsFilter<'_>) -> Standings {
         let mut ranked = self.rankings.select(self.status, filter);
         self.coverage.annotate(&mut ranked);
-        // `select` takes every closed and settled contest for final, but a late ballot may still arrive.
+        ranked.totals.batches = self.status.version;
+        // `select` takes every closed and settled contest for final, but it may not be sealed yet.
         Standings {
             r#final: ranked.r#final && self.is_final,
             ..ranked
         }
     }
 
-    /// Returns true if both lead to the same standings.
-    pub(crate) fn is_same(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.rankings, &other.rankings)
+    pub(crate) fn identify(&self) -> StandingsSource {
+        StandingsSource {
+            log_name: self.log_name.clone(),
+            rankings: Arc::downgrade(&self.rankings),
+            coverage: self.coverage.clone(),
+            status: (self.status, self.is_final),
+            history: self.history.clone(),
+        }
+    }
+}
+
+/// Equal for data that lead to the same standings. Unlike them, it keeps no counters in memory.
+pub(crate) struct StandingsSource {
+    pub(crate) log_name: String,
+    rankings: Weak<SharedRankings>,
+    coverage: Arc<Coverage>,
+    status: (StandingsStatus, bool),
+    history: Option<Arc<StandingsHistory>>,
+}
+
+impl PartialEq for StandingsSource {
+    fn eq(&self, other: &Self) -> bool {
+        self.rankings.ptr_eq(&other.rankings)
             && Arc::ptr_eq(&self.coverage, &other.coverage)
-            && (self.status, self.is_final) == (other.status, other.is_final)
+            && self.status == other.status
             && self.history.as_ref().map(Arc::as_ptr) == other.history.as_ref().map(Arc::as_ptr)
     }
 }
@@ -87,146 +102,161 @@ pub struct StandingsReader {
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) counter_cache: Arc<CounterCache>,
     pub(crate) auditor: Arc<Auditor>,
-    pub(crate) announcer: EndAnnouncer,
+    pub(crate) seals: Arc<Seals>,
+    pub(crate) finalizer: Arc<Finalizer>,
     pub(crate) catch_up: Arc<CatchUp>,
 }
 
 impl StandingsReader {
-    /// Returns the data of a contest's standings, at most 25 ms old.
+    /// Returns the data of a contest's standings, at most 25 ms old. Waits for standings that are becoming final.
     pub(crate) async fn read_standings_data(
         &self,
         definition: Arc<Definition>,
         gate: &Gate,
     ) -> Result<StandingsData, StoreError> {
-        let log_name = gate.name_log(&definition.name);
         let contest = CurrentContest {
-            definition: definition.clone(),
+            definition,
             gate: gate.clone(),
         };
-        let mut sum = self.counter_cache.read_counts(&log_name).await?;
-        let mut coverage = self.catch_up.check_counts(&contest, &sum).await?;
-        if self.catch_up.wait_for_strikes(&log_name, &coverage).await {
-            sum = self.counter_cache.read_counts(&log_name).await?;
-            coverage = self.catch_up.check_counts(&contest, &sum).await?;
+        let (data, is_finalizing) = self.check_standings(&contest).await?;
+        if !is_finalizing {
+            return Ok(data);
         }
-        let batches = sum.counts.totals.batches;
 
-        let now = Timestamp::now();
-        let (close, unread) = self.find_close(&contest, now).await;
-        if let Some(close) = close {
-            self.auditor.recall_rest(&log_name, close);
-        }
-        let is_closing = close.is_some() && !self.is_known_final(&log_name, batches, close);
+        self.finalizer.wait(&data.log_name).await;
+        Ok(self.check_standings(&contest).await?.0)
+    }
+
+    /// Returns the data of standings, and true if this process has begun to make them final. Fails if it cannot find out
+    /// whether they are final, because another process may have said so.
+    pub(crate) async fn check_standings(
+        &self,
+        contest: &CurrentContest,
+    ) -> Result<(StandingsData, bool), StoreError> {
+        let CurrentContest { definition, gate } = contest;
+        let log_name = contest.log_name();
+        let (mut sum, mut coverage) = self.read_counts(contest).await?;
+
+        let unread = self.definitions.read_unread(definition, gate).await?;
+        let close = if unread.need_decision() {
+            None
+        } else {
+            ContestClose::find(&self.definitions, contest).await?
+        };
+        let is_closing = close.is_some() && self.read_result(&log_name, close).await?.is_none();
         let audited = self
             .auditor
-            .read_last_audit(&log_name, batches, is_closing)
+            .read_last_audit(&log_name, sum.counts.totals.batches, is_closing)
             .await;
 
-        let finality = if coverage.is_complete() {
-            self.find_finality(&log_name, batches, close, audited.as_deref(), now)
-        } else {
-            self.auditor.forget_final(&log_name);
-            Finality::Provisional
-        };
-
-        let audit = self.auditor.find_latest_audit(&log_name);
-        let (lost, unaccepted) = audit.map_or((0, 0), |latest| {
-            (latest.audit.lost, latest.audit.count_unaccepted_loss())
-        });
-        let lost = lost + unread.records;
-        let settled = finality != Finality::Provisional;
-        let is_final = finality == Finality::Final;
-        if is_final && let Some(close) = close {
-            self.announcer.note_end(
-                &definition.name,
-                &log_name,
-                ContestEnd {
-                    closed: close.at,
-                    batches,
-                },
-            );
+        // Read again, because that audit may have found a loss.
+        let mut result = self.read_result(&log_name, close).await?;
+        if result.is_some_and(|result| sum.counts.version() < result.version) {
+            let entries = self.counter_cache.repair_counts(&log_name).await?;
+            (sum, coverage) = self.read_counts(contest).await?;
+            if sum.counts.totals.batches < entries {
+                return Err(unfinished_repair());
+            }
+        }
+        let version = sum.counts.version();
+        if let Some(outdated) = result.take_if(|result| result.version != version) {
+            // An organizer has changed the standings.
+            self.seals.revoke_result(&log_name, outdated).await?;
+            result = self.read_result(&log_name, close).await?;
         }
 
+        // A settled audit describes the ledger. The counters are settled only if they have all of its batches.
+        let audited = audited.filter(|last| {
+            last.audit.settled && last.audit.totals.batches == sum.counts.totals.batches
+        });
+        let can_be_final = coverage.is_complete() && coverage.cut.is_empty();
+        let result = result.filter(|result| result.version == version && can_be_final);
+
+        let mut is_finalizing = false;
+        match (close, result, &audited) {
+            (Some(close), Some(result), _) => self.finalizer.note_end(&log_name, close, result),
+            (Some(close), None, Some(last)) if can_be_final && last.is_final(close) => {
+                self.finalizer.start(&log_name, close, version);
+                is_finalizing = true;
+            }
+            _ => {}
+        }
+
+        let (lost, unaccepted) = match (result, self.auditor.find_latest_audit(&log_name)) {
+            (Some(result), _) => (result.lost, 0),
+            (None, Some(last)) => (last.audit.lost, last.audit.count_unaccepted_loss()),
+            (None, None) => (0, 0),
+        };
+        let lost = lost + unread.records;
         let status = StandingsStatus {
-            state: gate.state_at(&definition.open, now),
-            settled,
+            state: gate.state_at(&definition.open, Timestamp::now()),
+            settled: result.is_some() || (audited.is_some() && coverage.is_complete()),
             lost,
             loss_accepted: lost > 0 && unaccepted == 0 && !unread.need_decision(),
-            version: batches,
+            version,
             round: gate.round,
             revealed_from: gate.revealed_from,
         };
 
-        let rankings = sum.rank(&definition);
-        Ok(StandingsData {
-            definition,
+        let data = StandingsData {
+            definition: definition.clone(),
             log_name,
-            rankings,
+            rankings: sum.rank(definition),
             coverage,
             status,
-            is_final,
+            is_final: result.is_some(),
             took: sum.took,
             history: None,
+        };
+        Ok((data, is_finalizing))
+    }
+
+    /// Returns true if a round is known to be final. Reads no counters, and nothing of a resting contest.
+    pub(crate) async fn is_known_final(&self, contest: &CurrentContest) -> bool {
+        let CurrentContest { definition, gate } = contest;
+        let Some(closed) = gate.closed_since(&definition.open, Timestamp::now()) else {
+            return false;
+        };
+        if let Some(rest) = self.definitions.catalog.find_unused_rest(&definition.name)
+            && rest.closed >= Some(closed)
+        {
+            return true;
+        }
+
+        let found = async {
+            let close = ContestClose::find(&self.definitions, contest).await?;
+            let result = self.read_result(&contest.log_name(), close).await?;
+            let unread = self.definitions.read_unread(definition, gate).await?;
+            Ok(result.is_some() && !unread.need_decision())
+        };
+        found.await.unwrap_or_else(|error: StoreError| {
+            tracing::debug!(%error, contest = definition.name, "could not read whether a contest is final");
+            false
         })
     }
 
-    /// Returns the close after which the standings can become final, if there is one, and the unread records.
-    async fn find_close(
+    async fn read_counts(
         &self,
         contest: &CurrentContest,
-        now: Timestamp,
-    ) -> (Option<ContestClose>, UnreadRecords) {
-        let CurrentContest { definition, gate } = contest;
-        let Some(close) = ContestClose::find(&self.definitions, definition, gate, now).await else {
-            return (None, UnreadRecords::default());
-        };
-
-        match self.definitions.read_unread(definition, gate).await {
-            Ok(unread) if unread.need_decision() => {
-                self.auditor.forget_final(&contest.log_name());
-                (None, unread)
-            }
-            Ok(unread) => (Some(close), unread),
-            Err(error) => {
-                tracing::debug!(%error, contest = definition.name, "could not read the unread records");
-                (None, UnreadRecords::default())
-            }
+    ) -> Result<(CountsSum, Arc<Coverage>), StoreError> {
+        let log_name = contest.log_name();
+        let mut sum = self.counter_cache.read_counts(&log_name).await?;
+        let mut coverage = self.catch_up.check_counts(contest, &sum).await?;
+        if self.catch_up.wait_for_strikes(&log_name, &coverage).await {
+            sum = self.counter_cache.read_counts(&log_name).await?;
+            coverage = self.catch_up.check_counts(contest, &sum).await?;
         }
+        Ok((sum, coverage))
     }
 
-    fn is_known_final(&self, contest: &str, batches: u64, close: Option<ContestClose>) -> bool {
-        close.and_then(|close| self.auditor.find_final_batches(contest, close)) == Some(batches)
-    }
-
-    /// Finds out whether counters with this number of batches may still change.
-    fn find_finality(
+    async fn read_result(
         &self,
-        contest: &str,
-        batches: u64,
+        log_name: &str,
         close: Option<ContestClose>,
-        audited: Option<&TimedAudit>,
-        now: Timestamp,
-    ) -> Finality {
-        // A settled audit describes the ledger. The counters are settled only if they have all of its batches. If some
-        // are not counted yet, a later call finds them.
-        let audited =
-            audited.filter(|last| last.audit.settled && last.audit.totals.batches == batches);
-
-        if let (Some(last), Some(close)) = (&audited, close)
-            && last.is_final(close)
-            && close.is_known_to_all(now)
-        {
-            self.auditor.note_final(contest, close, batches);
-        }
-
-        // Checked again, because the contest may just have become final.
-        if self.is_known_final(contest, batches, close) {
-            return Finality::Final;
-        }
-        if audited.is_some() {
-            Finality::Settled
-        } else {
-            Finality::Provisional
+    ) -> Result<Option<FinalResult>, StoreError> {
+        match close {
+            Some(close) => self.seals.read_result(log_name, close).await,
+            None => Ok(None),
         }
     }
 }

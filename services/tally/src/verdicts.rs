@@ -2,21 +2,21 @@
 //! corrections are in the counters.
 
 use std::{
-    collections::HashMap,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use ballots::{BallotLog, LogQuery, LoggedBallot};
+use ballots::{BallotLog, KeyRegistry, LogQuery, LoggedBallot};
 use contests::{
     Definition, FieldValue,
     corrections::{Corrections, LogVerdict},
     standings::Counts,
     strike::{RULING_COUNT, Ruling, StrikeTarget, name_ballot},
 };
-use parking_lot::Mutex;
 
-use crate::{StoreError, counter_cache::CounterCache, definitions::CurrentContest};
+use crate::{
+    StoreError, counter_cache::CounterCache, definitions::CurrentContest, round_state::RoundStates,
+};
 
 /// Rows per request of a search.
 const PAGE_ROWS: usize = 1_000;
@@ -25,28 +25,12 @@ const MAX_ANSWER_AGE: Duration = Duration::from_secs(1);
 
 /// Reads the counters for verdicts, but only of rounds that need them. The others do not depend on Redis.
 pub(crate) struct VerdictReader {
-    ballots: Arc<dyn BallotLog>,
-    counter_cache: Arc<CounterCache>,
-    /// Last time at which a round had no rulings.
-    without_rulings: Mutex<HashMap<String, Instant>>,
+    pub(crate) keys: Arc<dyn KeyRegistry>,
+    pub(crate) counter_cache: Arc<CounterCache>,
+    pub(crate) rounds: Arc<RoundStates>,
 }
 
 impl VerdictReader {
-    pub(crate) fn new(ballots: &Arc<dyn BallotLog>, counter_cache: &Arc<CounterCache>) -> Self {
-        Self {
-            ballots: ballots.clone(),
-            counter_cache: counter_cache.clone(),
-            without_rulings: Mutex::default(),
-        }
-    }
-
-    /// Frees the memory of the rounds that `keep` does not select.
-    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        self.without_rulings
-            .lock()
-            .retain(|contest, _| keep(contest));
-    }
-
     /// Returns the counts of a round with corrections or rulings.
     pub(crate) async fn read_counts(
         &self,
@@ -54,7 +38,7 @@ impl VerdictReader {
     ) -> Result<Option<Arc<Counts>>, StoreError> {
         let log_name = contest.log_name();
         if !contest.definition.voters.corrections
-            && !self.ballots.has_keys(&log_name, RULING_COUNT).await?
+            && !self.keys.has_keys(&log_name, RULING_COUNT).await?
         {
             return Ok(None);
         }
@@ -69,11 +53,10 @@ impl VerdictReader {
         contest: &CurrentContest,
         row: &LoggedBallot,
     ) -> Result<bool, StoreError> {
-        let log_name = contest.log_name();
-        if self
-            .without_rulings
+        let state = self.rounds.open(&contest.log_name());
+        if state
+            .without_rulings_at
             .lock()
-            .get(&log_name)
             .is_some_and(|at| at.elapsed() < MAX_ANSWER_AGE)
         {
             return Ok(false);
@@ -81,7 +64,7 @@ impl VerdictReader {
 
         let asked = Instant::now();
         let Some(counts) = self.read_counts(contest).await? else {
-            self.without_rulings.lock().insert(log_name, asked);
+            *state.without_rulings_at.lock() = Some(asked);
             return Ok(false);
         };
 
@@ -96,6 +79,9 @@ pub(crate) fn judge_by<'a>(
 ) -> impl Fn(&LoggedBallot) -> LogVerdict + use<'a> {
     let corrections = Corrections::read(definition, &counts.counters);
     move |row| {
+        if row.is_late {
+            return LogVerdict::Late;
+        }
         corrections
             .find_verdict(&row.tenant, &row.id)
             .unwrap_or_else(|| match Ruling::of_tenant(&row.tenant) {

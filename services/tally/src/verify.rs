@@ -1,10 +1,6 @@
 //! Compares ledger, log, counters and the numbers of accepted ballots.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use contests::{
     api::{CounterDifference, VerifyResult},
@@ -14,12 +10,8 @@ use contests::{
 use futures::TryStreamExt;
 
 use crate::{
-    StoreError, Stores,
-    audit::Auditor,
-    catch_up::CatchUp,
-    completeness::CountingProcesses,
-    definitions::DefinitionCache,
-    ledger_contests::{LedgerContestCache, counter_slot},
+    StoreError, Stores, audit::Auditor, catch_up::CatchUp, completeness::CountingProcesses,
+    definitions::DefinitionCache, ledger_contests::LedgerContestCache,
 };
 
 const MAX_DIFFERENCES: usize = 100;
@@ -98,9 +90,9 @@ impl ContestVerifier {
         let mut counts = Counts::default();
         let mut survey = RevisionSurvey::default();
         let mut entries = self.stores.ballots.stream_entries(log_name, None);
-        while let Some(stored) = entries.try_next().await? {
-            counts.add_entry(&stored.entry);
-            survey.add_entry(&stored.entry);
+        while let Some(entry) = entries.try_next().await? {
+            counts.add_entry(&entry);
+            survey.add_entry(&entry);
         }
 
         let shown = self.definitions.assess_coverage(&contest, &counts).await?;
@@ -170,20 +162,24 @@ impl ContestVerifier {
 
     /// Compares once. Reads counters and ledger before and after the log: if they changed, ballots arrived meanwhile.
     async fn compare_once(&self, contest: &str, expires: bool) -> Result<Comparison, StoreError> {
-        let counters_before = self.sum_counters(contest).await?;
+        let counters_before = self.sum_counters(contest).await?.totals;
         let ledger = self.sum_ledger_counts(contest).await?;
         let logged = self.stores.ballots.count_ballots(contest).await?;
         let counters = self.sum_counters(contest).await?;
-        let ledger_after = self.sum_ledger_counts(contest).await?;
+        let mut ledger_after = Totals::default();
+        let mut entries = self.stores.ballots.stream_entries(contest, None);
+        while let Some(entry) = entries.try_next().await? {
+            ledger_after.add_entry(&entry);
+        }
 
-        let moving = counters_before != counters || ledger.totals != ledger_after.totals;
+        let moving = counters_before != counters.totals || ledger.totals != ledger_after;
         let agrees =
             |in_log: u64, in_ledger: u64| in_log == in_ledger || (expires && in_log < in_ledger);
         let Totals {
             counted,
             over_limit,
             ..
-        } = ledger_after.totals;
+        } = ledger_after;
         let log_agrees = agrees(logged.counted, counted) && agrees(logged.over_limit, over_limit);
 
         let found = VerifyResult {
@@ -205,50 +201,32 @@ impl ContestVerifier {
     async fn sum_ledger_counts(&self, contest: &str) -> Result<Counts, StoreError> {
         let mut counts = Counts::default();
         let mut entries = self.stores.ballots.stream_entries(contest, None);
-        while let Some(stored) = entries.try_next().await? {
-            counts.add_entry(&stored.entry);
+        while let Some(entry) = entries.try_next().await? {
+            counts.add_entry(&entry);
         }
         Ok(counts)
     }
 
     async fn sum_counters(&self, contest: &str) -> Result<Counts, StoreError> {
-        let known = self.ledger_contests.find_contest(contest).await?;
-        let mut counts = Counts::default();
-        for &slot in &known.slots {
-            counts.merge(
-                &self
-                    .stores
-                    .counters
-                    .read_counts(&counter_slot(&known, slot))
-                    .await?,
-            );
+        match self.ledger_contests.find_counters(contest).await? {
+            Some(set) => Ok(self.stores.counters.read_counts(&set).await?),
+            None => Ok(Counts::default()),
         }
-        Ok(counts)
     }
 }
 
 fn find_differences(ledger: &Counts, counters: &Counts) -> Vec<CounterDifference> {
-    let names: BTreeSet<&String> = ledger
-        .counters
-        .keys()
-        .chain(counters.counters.keys())
-        .collect();
-    let differing = names
-        .into_iter()
-        .filter(|name| read_counter(ledger, name) != read_counter(counters, name));
-    differing
-        .take(MAX_DIFFERENCES)
-        .map(|name| CounterDifference {
+    let changes = ledger.counters.list_changes(&counters.counters);
+    changes
+        .map(|(name, ledger, counters)| CounterDifference {
             counter: name
                 .split(contests::ledger::KEY_SEPARATOR)
                 .map(str::to_owned)
                 .collect(),
-            ledger: read_counter(ledger, name),
-            counters: read_counter(counters, name),
+            ledger: ledger.unwrap_or(0),
+            counters: counters.unwrap_or(0),
         })
+        .filter(|found| found.ledger != found.counters)
+        .take(MAX_DIFFERENCES)
         .collect()
-}
-
-fn read_counter(counts: &Counts, name: &str) -> i64 {
-    counts.counters.get(name).copied().unwrap_or(0)
 }

@@ -34,7 +34,7 @@ fn the_tests_of_the_python_package_pass() {
 }
 
 #[test]
-#[ignore = "servers"]
+#[ignore = "long"]
 fn the_pool_works_with_arrays_tables_and_jupyter() {
     let python = cache_folder().join("notebook/bin/python");
     let Some([python]) = find_programs([python.to_str().expect("UTF-8")]) else {

@@ -11,7 +11,10 @@ fn the_output_has_the_order_of_the_pieces_although_the_first_ends_last() {
     let user = User::new(PROGRAM);
     let text = "if [ {} = 1 ]; then until [ -e 3 ]; do sleep 0.02; done; fi; echo {}; touch {}";
     assert_eq!(
-        ok(user.run_shell("run order --range 1..3 --workers 2 --time-limit 1m", text)),
+        ok(user.run_shell(
+            "run order --range 1..3 --workers 2 --time-limit 1m --ignore 3",
+            text
+        )),
         "1\n2\n3\n"
     );
     assert_eq!(ok(user.run("result order --local")), "1\n2\n3\n");

@@ -9,7 +9,7 @@ patches:
   - path: members.patch.yaml
   - patch: |-
       - {op: add, path: /spec/template/spec/containers/0/args/-, value: --maxmemory}
-      - {op: add, path: /spec/template/spec/containers/0/args/-, value: 200mb}
+      - {op: add, path: /spec/template/spec/containers/0/args/-, value: 600mb}
       - {op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 1Gi}
     target: {kind: StatefulSet}
   # An upgrade cannot change a Job, so the CronJob also creates the cluster.

@@ -16,7 +16,7 @@ spec:
           # The limit has room for the process that copies the data to a replica.
           resources:
             requests: {cpu: 40m, memory: 64Mi}
-            limits: {memory: 448Mi}
+            limits: {memory: 1200Mi}
           # Not a readiness probe, because k8s/change-password outdates the variable of a running container.
           startupProbe:
             exec: {command: [sh, /etc/redis/has-joined.sh]}

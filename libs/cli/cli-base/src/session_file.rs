@@ -8,8 +8,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
 
 /// The file of one server.
 pub struct SessionFile {
@@ -26,7 +26,8 @@ impl SessionFile {
                 .filter(|path| path.is_absolute())
         };
         let settings = read("XDG_CONFIG_HOME").or_else(|| Some(read("HOME")?.join(".config")))?;
-        let name = format!("{}.json", hex::encode(&Sha256::digest(server)[..16]));
+        let hash = digest(&SHA256, server.as_bytes());
+        let name = format!("{}.json", hex::encode(&hash.as_ref()[..16]));
         Some(Self {
             path: settings.join("marea/sessions").join(name),
             server: server.to_owned(),

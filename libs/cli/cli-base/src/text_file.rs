@@ -7,7 +7,7 @@ use std::{
 };
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, WINDOWS_1252};
-use sha2::{Digest as _, Sha256};
+use ring::digest::{Context, SHA256};
 use tempfile::{NamedTempFile, TempPath};
 
 use crate::{failure::Failure, shell::quote_path, ui::escape_controls};
@@ -55,7 +55,7 @@ impl TextFile {
         let failed = |e: io::Error| unreadable(path, &e);
         let assumed = encoding.unwrap_or(UTF_8);
         let mut pieces = ChunkDecoder::open(path, assumed).map_err(failed)?;
-        let mut bytes = Sha256::new();
+        let mut bytes = Context::new(&SHA256);
         let mut text = TextDigest::default();
         let mut length = 0;
         loop {
@@ -89,7 +89,7 @@ impl TextFile {
             copy: None,
             encoding: assumed,
             old_mac: text.returns && !text.newlines,
-            digest: hex::encode(bytes.finalize()),
+            digest: hex::encode(bytes.finish()),
             text_digest: text.finish(),
             bytes: length,
         })
@@ -221,7 +221,7 @@ impl Read for TextReader {
 
 /// Digests text. Every kind of line end counts as `\n`, and blank lines at the end are ignored.
 struct TextDigest {
-    hash: Sha256,
+    hash: Context,
     /// Number of line ends that no text has followed yet.
     pending: usize,
     after_return: bool,
@@ -234,7 +234,7 @@ struct TextDigest {
 impl Default for TextDigest {
     fn default() -> Self {
         Self {
-            hash: Sha256::new(),
+            hash: Context::new(&SHA256),
             pending: 0,
             after_return: false,
             returns: false,
@@ -273,7 +273,7 @@ impl TextDigest {
 
     fn finish(mut self) -> String {
         self.hash.update(b"\n");
-        hex::encode(self.hash.finalize())
+        hex::encode(self.hash.finish())
     }
 }
 

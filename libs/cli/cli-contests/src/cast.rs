@@ -14,6 +14,7 @@ pub(crate) mod notation;
 mod print;
 pub(crate) mod problems;
 mod progress;
+mod read_ahead;
 pub(crate) mod records;
 mod refused;
 mod request;

@@ -37,6 +37,8 @@ pub enum Outcome {
     Replaced,
     /// The organizer has struck it.
     Struck,
+    /// It arrived after the standings were final.
+    Late,
     /// Its judge has no seat in the jury.
     NoSeat,
     /// The round has reached its limit of ballots.
@@ -72,6 +74,7 @@ pub fn show_outcome(
         ),
         Outcome::Replaced => ("wait", "!", &texts.replaced, &texts.replaced_detail),
         Outcome::Struck => ("bad", "!", &texts.full, &texts.struck_detail),
+        Outcome::Late => ("bad", "!", &texts.full, &texts.too_late),
         Outcome::NoSeat => ("bad", "!", &texts.full, &texts.no_seat),
         Outcome::Full => ("bad", "!", &texts.full, &texts.full_detail),
         Outcome::Cleared => ("bad", "!", &texts.restarted, &texts.restarted_detail),

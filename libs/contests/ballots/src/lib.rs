@@ -1,7 +1,8 @@
-//! The ballot log and the ledger: one trait, [`BallotLog`], with a MongoDB and an embedded implementation that pass the
-//! same contract tests.
+//! The ballot log and the ledger: one trait per job, which [`BallotStore`] combines. The implementations for MongoDB and
+//! the embedded database pass the same contract tests.
 //!
-//! The log's unique key (contest, tenant of the sender's token, id) reveals duplicates. The ledger holds one immutable
+//! The log stores batches. The first ballot with an id claims it for its contest and the tenant of the sender's token,
+//! which reveals duplicates; see `ids`. The ledger holds one immutable
 //! entry per counted batch. Counters are derived from the ledger and live in the crate `counters`.
 //!
 //! A `contest` is the [log name](contests::round) of one of its rounds.
@@ -10,20 +11,28 @@
 //! only if it claims a free one.
 
 pub mod embedded;
+mod ids;
 mod key;
 mod measure;
 pub mod mongo;
+mod page_reader;
+mod pages;
 mod query;
 mod read_permits;
+mod seal_text;
 mod voter_limit;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use contests::{
-    BallotVerdict, Batch, Definition, LedgerEntry, audit::ProducerSummary, forgetting::Forgetting,
-    standings::Totals,
+    BallotVerdict, Batch, Definition, EntryNumbers, LedgerEntry, audit::ProducerSummary,
+    forgetting::Forgetting, seal::Seal, standings::Totals,
 };
 use futures::stream::BoxStream;
 use jiff::Timestamp;
@@ -47,6 +56,17 @@ pub struct IncomingBatch<'a> {
     pub dead: &'a [usize],
     /// Definition that ingest checked the ballots against. Sets voter limits and retention.
     pub definition: &'a Definition,
+    /// True if the standings became final without this batch. Its ballots are logged, and use up no id and no place.
+    pub is_late: bool,
+}
+
+/// What the log has of a batch without a ledger entry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum UnfinishedBatch {
+    /// Its body, so it can still be counted.
+    Whole(Bytes),
+    /// Only the traces of the batch with this id.
+    Claims(Uuid),
 }
 
 /// A ledger entry as stored.
@@ -54,8 +74,6 @@ pub struct IncomingBatch<'a> {
 pub struct StoredEntry {
     /// The entry as first written.
     pub entry: LedgerEntry,
-    /// Newest generation of counters that is known to include the entry permanently; 0 if there is none.
-    pub durable_generation: u32,
     /// True if this call wrote the entry.
     pub is_new: bool,
 }
@@ -78,7 +96,7 @@ pub struct LedgerSums {
     pub producers: Vec<ProducerSummary>,
 }
 
-/// A store of ballots. Confirmed writes survive a crash of the store, and every call may be repeated.
+/// The log of ballots, with the ids and places that they use up.
 #[async_trait]
 pub trait BallotLog: Send + Sync + 'static {
     /// Logs the batches' ballots and applies the limit per voter. Returns one verdict per ballot, in order. A repeated
@@ -89,85 +107,10 @@ pub trait BallotLog: Send + Sync + 'static {
         batches: &[IncomingBatch<'_>],
     ) -> Result<Vec<Vec<BallotVerdict>>, Error>;
 
-    /// Registers keys of a tally, which gives each key its own counter. Registered keys are numbered from 0, without
-    /// gaps. `from` is the first number that the caller does not know yet, and the first of `keys` gets it. Stops at a
-    /// key that another process has registered, or whose number another process has taken. Returns the registered keys
-    /// from number `from` on, including those of other processes. Without `keys`, it only reads them.
-    async fn register_keys(
-        &self,
-        contest: &str,
-        tally: &str,
-        from: usize,
-        keys: &[KeyDigest],
-    ) -> Result<Vec<KeyDigest>, Error>;
-
-    /// Returns true if any key of a tally is registered.
-    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error>;
-
-    /// Writes entries for batches that have none, and returns the stored entry of each batch, in order. Also registers
-    /// their contests and slots.
-    async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error>;
-
-    /// Streams a contest's entries after `after`, ordered by batch id. Includes every entry that exists when the stream
-    /// starts.
-    fn stream_entries<'a>(
-        &'a self,
-        contest: &str,
-        after: Option<Uuid>,
-    ) -> BoxStream<'a, Result<StoredEntry, Error>>;
-
-    /// Returns the entry of a batch.
-    async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<StoredEntry>, Error>;
-
-    /// Streams the contest's entries that were written before `before` and whose [`StoredEntry::durable_generation`] is
-    /// `generation`, in any order. Generation 0 selects the entries that were never durable. May omit entries whose
-    /// generation changes meanwhile.
-    fn stream_entries_by_durable_generation<'a>(
-        &'a self,
-        contest: &str,
-        generation: u32,
-        before: Timestamp,
-    ) -> BoxStream<'a, Result<LedgerEntry, Error>>;
-
-    /// Records that a generation of counters includes entries permanently. Has no effect on entries with a newer one.
-    async fn mark_durable(
-        &self,
-        contest: &str,
-        generation: u32,
-        batches: &[Uuid],
-    ) -> Result<(), Error>;
-
-    /// Makes sure that sums and lists include these stored entries. They may not if the database was replaced while
-    /// the entries were written. A store that writes in transactions has nothing to do.
-    async fn register_entries(&self, _entries: &[LedgerEntry]) -> Result<(), Error> {
-        Ok(())
+    /// Returns the time for which batches should be collected, because a write costs much more than a ballot in it.
+    fn write_interval(&self) -> Duration {
+        Duration::ZERO
     }
-
-    /// Claims the next sweep of a contest for this process. Returns `false` while an earlier claim lasts, which is
-    /// somewhat shorter than `every`. Claims only save work: processes whose clocks differ may still sweep at the same
-    /// time. A store of a single process needs no claims.
-    async fn claim_sweep(&self, _contest: &str, _every: Duration) -> Result<bool, Error> {
-        Ok(true)
-    }
-
-    /// Takes or extends the lease of some work for `time` from now; zero gives it up. Returns `false` while another
-    /// holder has it. Like claims, leases only save work.
-    async fn set_lease(&self, _work: &str, _holder: Uuid, _time: Duration) -> Result<bool, Error> {
-        Ok(true)
-    }
-
-    /// Counts the entries that are durable in this generation or a newer one, for every slot ever used.
-    async fn count_durable_entries(
-        &self,
-        contest: &str,
-        generation: u32,
-    ) -> Result<BTreeMap<u16, u64>, Error>;
-
-    /// Lists the contests in the ledger.
-    async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error>;
-
-    /// Starts the generation after `from`. Returns `false` if `from` is not the current one.
-    async fn start_generation(&self, contest: &str, from: u32) -> Result<bool, Error>;
 
     /// Returns one page of a contest's log, newest first.
     async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error>;
@@ -185,6 +128,63 @@ pub trait BallotLog: Send + Sync + 'static {
     /// Counts the rows of a contest's log.
     async fn count_ballots(&self, contest: &str) -> Result<BallotCounts, Error>;
 
+    /// Deletes some batches that ingest built before `before`, and frees their ids. Returns 0 once none is left.
+    async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error>;
+
+    /// Deletes the places of voters whose period ended more than 30 days ago. Does nothing in stores that do this on
+    /// their own.
+    async fn delete_expired_places(&self, _contest: &str) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// Lists the batches that have claimed ids, and lack an entry of their own in the ledger. Reads the whole round.
+    async fn list_unfinished(&self, contest: &str) -> Result<Vec<UnfinishedBatch>, Error>;
+
+    /// Returns those of these batches with ballots that the ledger has [given up](LedgerEntry::give_up). A store whose
+    /// unfinished batches are whole has none.
+    async fn find_given_up(&self, _batches: &BTreeSet<Uuid>) -> Result<BTreeSet<Uuid>, Error> {
+        Ok(BTreeSet::new())
+    }
+
+    /// Frees the ids and places of the batches that were given up, and makes their logged ballots late.
+    async fn release_given_up(&self, _contest: &str) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// Removes a voter from the log of a round, and deletes the voter's places. Returns the number of changed rows. Reads
+    /// the whole log.
+    async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error>;
+}
+
+/// The ledger: one entry per batch or supplement, from which the counters are made.
+#[async_trait]
+pub trait Ledger: Send + Sync + 'static {
+    /// Writes entries for batches that have none, and returns the stored entry of each batch, in order. Also registers
+    /// their contests.
+    async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error>;
+
+    /// Streams a contest's entries after `after`, ordered by batch id. Includes every entry that exists when the stream
+    /// starts.
+    fn stream_entries<'a>(
+        &'a self,
+        contest: &str,
+        after: Option<Uuid>,
+    ) -> BoxStream<'a, Result<LedgerEntry, Error>>;
+
+    /// Streams the entries of a producer that have these numbers, in ascending order.
+    fn stream_numbered<'a>(
+        &'a self,
+        contest: &str,
+        producer: Uuid,
+        numbers: RangeInclusive<u64>,
+    ) -> BoxStream<'a, Result<LedgerEntry, Error>>;
+
+    /// Returns the entry of a batch, unless that was given up.
+    async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<LedgerEntry>, Error>;
+
+    /// Returns the numbers of a contest's entries. Includes every entry that exists when the call begins.
+    async fn list_numbers(&self, contest: &str) -> Result<EntryNumbers, Error>;
+
     /// Sums up a contest's ledger. Entries written meanwhile may be missing.
     async fn sum_ledger(&self, contest: &str) -> Result<LedgerSums, Error>;
 
@@ -196,25 +196,54 @@ pub trait BallotLog: Send + Sync + 'static {
         number: u64,
     ) -> Result<u64, Error>;
 
-    /// Deletes a limited number of ballots from batches that ingest built before `before`. Returns 0 once none is left.
-    async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error>;
-
-    /// Deletes the places of voters whose period ended more than 30 days ago. Does nothing in stores that do this on
-    /// their own.
-    async fn delete_expired_places(&self, _contest: &str) -> Result<(), Error> {
-        Ok(())
-    }
-
-    /// Deletes everything of a round: log, ledger, places and registered keys. Works in chunks, and begins no further
-    /// one after `time`. Returns true if nothing is left. A later call continues, also after an interruption.
-    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error>;
-
-    /// Removes a voter from the log of a round, and deletes the voter's places. Returns the number of changed rows. Reads
-    /// the whole log.
-    async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error>;
-
     /// Replaces the increments of a stored entry, after a voter was removed from them.
     async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error>;
+
+    /// Lists the contests in the ledger.
+    async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error>;
+
+    /// Starts the generation after `from`. Returns `false` if `from` is not the current one.
+    async fn start_generation(&self, contest: &str, from: u32) -> Result<bool, Error>;
+
+    /// Returns the seal of a round, as of a moment during the call.
+    async fn read_seal(&self, contest: &str) -> Result<Option<Seal>, Error>;
+
+    /// Stores a seal, unless the round has another one than `old`.
+    async fn replace_seal(
+        &self,
+        contest: &str,
+        old: Option<&Seal>,
+        new: &Seal,
+    ) -> Result<(), Error>;
+}
+
+/// The keys for which tallies have counters.
+#[async_trait]
+pub trait KeyRegistry: Send + Sync + 'static {
+    /// Registers keys of a tally, which gives each key its own counter. Registered keys are numbered from 0, without
+    /// gaps. `from` is the number of keys that earlier calls have returned to the caller, and `keys` are none of those.
+    /// Registers nothing if another process has taken that number, and may register only the first of very many keys.
+    /// Returns the registered keys from number `from` on. Without `keys`, it only reads them.
+    async fn register_keys(
+        &self,
+        contest: &str,
+        tally: &str,
+        from: usize,
+        keys: &[KeyDigest],
+    ) -> Result<Vec<KeyDigest>, Error>;
+
+    /// Returns true if any key of a tally is registered.
+    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error>;
+}
+
+/// What counting processes share about their work. A store of a single process needs none of it.
+#[async_trait]
+pub trait Coordination: Send + Sync + 'static {
+    /// Takes or extends the lease of some work for `time` from now; zero gives it up. Returns `false` while another
+    /// holder has it. Leases only save work: processes whose clocks differ may still work at the same time.
+    async fn set_lease(&self, _work: &str, _holder: Uuid, _time: Duration) -> Result<bool, Error> {
+        Ok(true)
+    }
 
     /// Publishes this process's batches in flight and replaces its previous report. The report need not survive a
     /// crash. Stores of a single process ignore it.
@@ -231,6 +260,20 @@ pub trait BallotLog: Send + Sync + 'static {
     async fn withdraw_report(&self, _process: Uuid) -> Result<(), Error> {
         Ok(())
     }
+}
+
+/// A database with all of the above. Confirmed writes survive its crash, and every call may be repeated.
+#[async_trait]
+pub trait BallotStore: BallotLog + Ledger + KeyRegistry + Coordination {
+    /// Deletes everything of a round: log, ledger, seal, places and registered keys. Works in chunks, and begins no further
+    /// one after `time`. Returns true if nothing is left. A later call continues, also after an interruption.
+    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error>;
+
+    /// Converts the data of older formats that opening the store has left. Any number of processes may do so, and each
+    /// continues where the last one has stopped.
+    async fn migrate(&self) -> Result<(), Error> {
+        Ok(())
+    }
 
     /// Checks whether the database was emptied or replaced under this process, and if so, makes it usable again.
     async fn check_for_replacement(&self) -> Result<(), Error> {
@@ -243,11 +286,6 @@ pub trait BallotLog: Send + Sync + 'static {
         0
     }
 
-    /// Returns the time for which batches should be collected, because a write costs much more than a ballot in it.
-    fn write_interval(&self) -> Duration {
-        Duration::ZERO
-    }
-
     /// Checks that the store answers, for `/readyz`.
     async fn check_ready(&self) -> Result<(), Error>;
 
@@ -257,15 +295,13 @@ pub trait BallotLog: Send + Sync + 'static {
     }
 }
 
-/// A contest in the ledger, with the current generation and the slots of its counters.
+/// A contest in the ledger, with the current generation of its counters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LedgerContest {
     /// Name of the contest.
     pub name: String,
     /// Current generation of its counters, from 1.
     pub generation: u32,
-    /// Slots ever used, in ascending order.
-    pub slots: Vec<u16>,
 }
 
 /// Report of a counting process about the batches delivered to it.

@@ -1,64 +1,68 @@
 //! The ballot log and ledger in MongoDB.
 //!
 //! Writes use `w: majority, j: true` and reads go to the primary with read concern `majority`, so confirmed data
-//! survives every fail-over. No transactions are needed: unique keys decide between concurrent writers. Collections:
-//! `ballots`, `claims` (places of voters), `keys` (of tallies), `ledger`, `contests`, `producers`, `deleted`, `leases`,
-//! and `hands` for reports, which need not be durable.
+//! survives every fail-over. No transactions are needed: unique keys decide between concurrent writers.
 
+mod batch_document;
 mod claims;
 mod collections;
+mod commands;
 mod connect;
 mod connect_error;
 mod erasure;
 mod errors;
 mod fields;
+mod ids;
 mod indexes;
 mod insert;
 mod leases;
 mod ledger;
 mod log;
+mod lost_batches;
+mod migration;
 mod receipts;
 mod replacement;
 mod reports;
+mod seals;
 mod sharding;
 mod sums;
 mod tally_keys;
-mod unique;
+mod upgrade;
+mod view;
 
 use std::{
-    collections::BTreeMap,
+    collections::BTreeSet,
+    ops::RangeInclusive,
     sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
 use async_trait::async_trait;
 pub use connect_error::ConnectError;
-use contests::{BallotVerdict, LedgerEntry, forgetting::Forgetting};
-use futures::{
-    StreamExt, TryFutureExt, TryStreamExt,
-    future::BoxFuture,
-    stream::{self, BoxStream},
-};
+use contests::{BallotVerdict, EntryNumbers, LedgerEntry, forgetting::Forgetting, seal::Seal};
+use futures::{future::BoxFuture, stream::BoxStream};
 use jiff::Timestamp;
-use mongodb::{Cursor, action::Find, bson::Document, options::ClientOptions};
+use mongodb::options::ClientOptions;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
+use self::commands::apply_timeout;
 use crate::{
-    BallotCounts, BallotLog, Error, InFlightReport, IncomingBatch, KeyDigest, LedgerContest,
-    LedgerSums, LogPage, LogQuery, LoggedBallot, StoredEntry,
+    BallotCounts, BallotLog, BallotStore, Coordination, Error, InFlightReport, IncomingBatch,
+    KeyDigest, KeyRegistry, Ledger, LedgerContest, LedgerSums, LogPage, LogQuery, LoggedBallot,
+    StoredEntry, UnfinishedBatch,
     measure::measure_operation,
+    page_reader::PageReader,
+    pages::stream_pages,
     read_permits::{PERMIT_TIMEOUT, ReadPermits},
 };
 
 /// Timeout of one operation. Shorter than the 10 s after which a consumer gives up its subscription.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(8);
-/// Timeout of long reads, which no consumer waits for, and of each part of a stream.
+/// Timeout of long reads, which no consumer waits for.
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);
-/// Timeout of changes that go through the whole log of a round, which may have a hundred million ballots.
+/// Timeout of operations that go through the whole log of a round, which may have a hundred million ballots.
 const ERASURE_TIMEOUT: Duration = Duration::from_mins(30);
-/// Rows per part of a stream.
-const STREAM_BATCH_ROWS: u32 = 500;
 /// Error code for an `_id` or unique key that exists already.
 const DUPLICATE_KEY: i32 = 11_000;
 /// Documents per insert command. Large enough that the round trip costs little, small enough that commands overlap.
@@ -79,6 +83,8 @@ struct Store {
     memory: Mutex<Arc<replacement::DatabaseMemory>>,
     /// True from a replacement of the database until its indexes are made.
     lacks_indexes: AtomicBool,
+    /// True until the log of an older format is converted.
+    has_old_log: AtomicBool,
     /// True after a failed operation, so that an outage is logged once.
     down: AtomicBool,
     /// Permits for searches of the log.
@@ -113,73 +119,93 @@ impl MongoBallots {
             result
         })
     }
-
-    /// Streams the rows of a query.
-    fn stream_rows<'a, T: Send + 'a>(
-        &'a self,
-        operation: &'static str,
-        find: Find<'a, Document>,
-        read: impl Fn(&Document) -> Result<T, Error> + Send + 'a,
-    ) -> BoxStream<'a, Result<T, Error>> {
-        let opened = self.run_within(LONG_TIMEOUT, operation, async move {
-            Ok(find.batch_size(STREAM_BATCH_ROWS).await?)
-        });
-        let next = |mut rows: Cursor<Document>| async move {
-            let row = apply_timeout(LONG_TIMEOUT, async { Ok(rows.try_next().await?) }).await?;
-            Ok(row.map(|row| (row, rows)))
-        };
-        let rows = opened
-            .map_ok(move |rows| stream::try_unfold(rows, next))
-            .try_flatten_stream();
-        rows.map(move |row| read(&row?)).boxed()
-    }
-}
-
-/// Fails if the work takes longer than `deadline`.
-async fn apply_timeout<T>(
-    deadline: Duration,
-    work: impl Future<Output = Result<T, Error>>,
-) -> Result<T, Error> {
-    let timeout_error = |_| Error(format!("no answer within {} s", deadline.as_secs()));
-    tokio::time::timeout(deadline, work)
-        .await
-        .map_err(timeout_error)?
 }
 
 #[async_trait]
 impl BallotLog for MongoBallots {
-    fn write_interval(&self) -> Duration {
-        WRITE_INTERVAL
-    }
-
     async fn log_batches(
         &self,
         batches: &[IncomingBatch<'_>],
     ) -> Result<Vec<Vec<BallotVerdict>>, Error> {
-        let prepared = insert::prepare_batches(batches)?;
-        self.run_operation("insert", insert::insert_ballots(&self.0, prepared))
+        self.run_operation("insert", insert::log_batches(&self.0, batches))
             .await
     }
 
-    async fn register_keys(
+    fn write_interval(&self) -> Duration {
+        WRITE_INTERVAL
+    }
+
+    async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error> {
+        // Outside of `run_operation`, which would log an outage.
+        let reader = PageReader::new(query)?;
+        self.0.require_migrated()?;
+        let _permit = self.0.searches.acquire(PERMIT_TIMEOUT).await?;
+        self.run_operation("query", log::query_log(&self.0, contest, reader))
+            .await
+    }
+
+    async fn read_counted(
         &self,
-        contest: &str,
-        tally: &str,
-        from: usize,
-        keys: &[KeyDigest],
-    ) -> Result<Vec<KeyDigest>, Error> {
-        self.run_operation(
-            "places",
-            tally_keys::register_keys(&self.0, contest, tally, from, keys),
+        _contest: &str,
+        entries: &[&LedgerEntry],
+    ) -> Result<Vec<LoggedBallot>, Error> {
+        self.0.require_migrated()?;
+        let batches = entries.iter().map(|entry| entry.batch).collect();
+        self.run_within(LONG_TIMEOUT, "batches", log::read_counted(&self.0, batches))
+            .await
+    }
+
+    async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error> {
+        self.0
+            .receipts
+            .find(self, (contest.to_owned(), id.to_owned()))
+            .await
+    }
+
+    async fn count_ballots(&self, contest: &str) -> Result<BallotCounts, Error> {
+        self.0.require_migrated()?;
+        let _permit = self.0.audits.acquire(OPERATION_TIMEOUT).await?;
+        self.run_within(LONG_TIMEOUT, "logged", log::count_ballots(&self.0, contest))
+            .await
+    }
+
+    async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
+        if self.0.require_migrated().is_err() {
+            return Ok(0);
+        }
+        self.run_operation("expire", log::delete_expired(&self.0, contest, before))
+            .await
+    }
+
+    async fn list_unfinished(&self, contest: &str) -> Result<Vec<UnfinishedBatch>, Error> {
+        self.0.require_migrated()?;
+        let work = lost_batches::list_unfinished(&self.0, contest);
+        apply_timeout(ERASURE_TIMEOUT, work).await
+    }
+
+    async fn find_given_up(&self, batches: &BTreeSet<Uuid>) -> Result<BTreeSet<Uuid>, Error> {
+        self.run_operation("entry", lost_batches::find_given_up(&self.0, batches))
+            .await
+    }
+
+    async fn release_given_up(&self, contest: &str) -> Result<(), Error> {
+        let work = lost_batches::release_given_up(&self.0, contest);
+        apply_timeout(ERASURE_TIMEOUT, work).await
+    }
+
+    async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error> {
+        self.0.require_migrated()?;
+        self.run_within(
+            ERASURE_TIMEOUT,
+            "erase",
+            erasure::forget_voter(&self.0, contest, voter),
         )
         .await
     }
+}
 
-    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
-        self.run_operation("places", tally_keys::has_keys(&self.0, contest, tally))
-            .await
-    }
-
+#[async_trait]
+impl Ledger for MongoBallots {
     async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
         self.run_operation("freeze", ledger::write_entries(&self.0, entries))
             .await
@@ -189,111 +215,41 @@ impl BallotLog for MongoBallots {
         &'a self,
         contest: &str,
         after: Option<Uuid>,
-    ) -> BoxStream<'a, Result<StoredEntry, Error>> {
-        self.stream_rows(
-            "entries",
-            ledger::find_entries(&self.0, contest, after),
-            |row| ledger::read_stored_entry(row, false),
-        )
+    ) -> BoxStream<'a, Result<LedgerEntry, Error>> {
+        let contest = contest.to_owned();
+        let page = move |after| {
+            self.run_operation(
+                "entries",
+                ledger::list_entries(&self.0, contest.clone(), after),
+            )
+        };
+        stream_pages(after, page, |entry: &LedgerEntry| Some(entry.batch))
     }
 
-    async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<StoredEntry>, Error> {
+    fn stream_numbered<'a>(
+        &'a self,
+        contest: &str,
+        producer: Uuid,
+        numbers: RangeInclusive<u64>,
+    ) -> BoxStream<'a, Result<LedgerEntry, Error>> {
+        let (contest, (first, last)) = (contest.to_owned(), numbers.into_inner());
+        let page = move |first| {
+            self.run_operation(
+                "entries",
+                ledger::list_numbered(&self.0, contest.clone(), producer, first..=last),
+            )
+        };
+        stream_pages(first, page, |entry: &LedgerEntry| entry.number + 1)
+    }
+
+    async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<LedgerEntry>, Error> {
         self.run_operation("entry", ledger::find_entry(&self.0, contest, batch))
             .await
     }
 
-    fn stream_entries_by_durable_generation<'a>(
-        &'a self,
-        contest: &str,
-        generation: u32,
-        before: Timestamp,
-    ) -> BoxStream<'a, Result<LedgerEntry, Error>> {
-        let find = ledger::find_entries_by_durable_generation(&self.0, contest, generation, before);
-        self.stream_rows("marked", find, ledger::read_entry)
-    }
-
-    async fn mark_durable(
-        &self,
-        contest: &str,
-        generation: u32,
-        batches: &[Uuid],
-    ) -> Result<(), Error> {
-        self.run_operation(
-            "mark",
-            ledger::mark_durable(&self.0, contest, generation, batches),
-        )
-        .await
-    }
-
-    async fn register_entries(&self, entries: &[LedgerEntry]) -> Result<(), Error> {
-        self.run_operation(
-            "mark",
-            ledger::register_sources(&self.0, &self.0.memory(), entries),
-        )
-        .await
-    }
-
-    async fn claim_sweep(&self, contest: &str, every: Duration) -> Result<bool, Error> {
-        self.run_operation("take_sweep", ledger::claim_sweep(&self.0, contest, every))
-            .await
-    }
-
-    async fn set_lease(&self, work: &str, holder: Uuid, time: Duration) -> Result<bool, Error> {
-        self.run_operation("lease", leases::set_lease(&self.0, work, holder, time))
-            .await
-    }
-
-    async fn count_durable_entries(
-        &self,
-        contest: &str,
-        generation: u32,
-    ) -> Result<BTreeMap<u16, u64>, Error> {
-        self.run_within(
-            LONG_TIMEOUT,
-            "slots",
-            ledger::count_durable_entries(&self.0, contest, generation),
-        )
-        .await
-    }
-
-    async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error> {
-        self.run_operation("contests", ledger::list_contests(&self.0))
-            .await
-    }
-
-    async fn start_generation(&self, contest: &str, from: u32) -> Result<bool, Error> {
-        self.run_operation("advance", ledger::start_generation(&self.0, contest, from))
-            .await
-    }
-
-    async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error> {
-        // Outside of `run_operation`, which would log an outage.
-        let start = log::LogPosition::from_query(query)?;
-        let _permit = self.0.searches.acquire(PERMIT_TIMEOUT).await?;
-        self.run_operation("query", log::query_log(&self.0, contest, query, start))
-            .await
-    }
-
-    async fn read_counted(
-        &self,
-        contest: &str,
-        entries: &[&LedgerEntry],
-    ) -> Result<Vec<LoggedBallot>, Error> {
-        self.run_within(
-            LONG_TIMEOUT,
-            "batches",
-            log::read_counted(&self.0, contest, entries),
-        )
-        .await
-    }
-
-    async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error> {
-        self.0.receipts.find(self, format!("{contest}//{id}")).await
-    }
-
-    async fn count_ballots(&self, contest: &str) -> Result<BallotCounts, Error> {
+    async fn list_numbers(&self, contest: &str) -> Result<EntryNumbers, Error> {
         let _permit = self.0.audits.acquire(OPERATION_TIMEOUT).await?;
-        self.run_within(LONG_TIMEOUT, "logged", log::count_ballots(&self.0, contest))
+        self.run_operation("numbers", sums::list_numbers(&self.0, contest))
             .await
     }
 
@@ -317,31 +273,63 @@ impl BallotLog for MongoBallots {
         .await
     }
 
-    async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
-        self.run_operation("expire", log::delete_expired(&self.0, contest, before))
+    async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
+        self.run_operation("erase", erasure::replace_increments(&self.0, entry))
             .await
     }
 
-    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error> {
-        self.run_within(
-            ERASURE_TIMEOUT,
-            "erase",
-            erasure::delete_round(&self.0, contest, time),
+    async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error> {
+        self.run_operation("contests", ledger::list_contests(&self.0))
+            .await
+    }
+
+    async fn read_seal(&self, contest: &str) -> Result<Option<Seal>, Error> {
+        self.run_operation("seal", seals::read_seal(&self.0, contest))
+            .await
+    }
+
+    async fn replace_seal(
+        &self,
+        contest: &str,
+        old: Option<&Seal>,
+        new: &Seal,
+    ) -> Result<(), Error> {
+        self.run_operation("seal", seals::replace_seal(&self.0, contest, old, new))
+            .await
+    }
+
+    async fn start_generation(&self, contest: &str, from: u32) -> Result<bool, Error> {
+        self.run_operation("advance", ledger::start_generation(&self.0, contest, from))
+            .await
+    }
+}
+
+#[async_trait]
+impl KeyRegistry for MongoBallots {
+    async fn register_keys(
+        &self,
+        contest: &str,
+        tally: &str,
+        from: usize,
+        keys: &[KeyDigest],
+    ) -> Result<Vec<KeyDigest>, Error> {
+        self.run_operation(
+            "places",
+            tally_keys::register_keys(&self.0, contest, tally, from, keys),
         )
         .await
     }
 
-    async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error> {
-        self.run_within(
-            ERASURE_TIMEOUT,
-            "erase",
-            erasure::forget_voter(&self.0, contest, voter),
-        )
-        .await
+    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
+        self.run_operation("places", tally_keys::has_keys(&self.0, contest, tally))
+            .await
     }
+}
 
-    async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
-        self.run_operation("erase", erasure::replace_increments(&self.0, entry))
+#[async_trait]
+impl Coordination for MongoBallots {
+    async fn set_lease(&self, work: &str, holder: Uuid, time: Duration) -> Result<bool, Error> {
+        self.run_operation("lease", leases::set_lease(&self.0, work, holder, time))
             .await
     }
 
@@ -358,6 +346,23 @@ impl BallotLog for MongoBallots {
     async fn withdraw_report(&self, process: Uuid) -> Result<(), Error> {
         self.run_operation("withdraw", reports::withdraw_report(&self.0, process))
             .await
+    }
+}
+
+#[async_trait]
+impl BallotStore for MongoBallots {
+    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error> {
+        self.0.require_migrated()?;
+        self.run_within(
+            ERASURE_TIMEOUT,
+            "erase",
+            erasure::delete_round(&self.0, contest, time),
+        )
+        .await
+    }
+
+    async fn migrate(&self) -> Result<(), Error> {
+        Box::pin(migration::migrate(&self.0)).await
     }
 
     async fn check_for_replacement(&self) -> Result<(), Error> {
@@ -379,11 +384,6 @@ impl BallotLog for MongoBallots {
         self.0.memory().replacements
     }
 
-    async fn find_write_refusal(&self) -> Option<String> {
-        let written = tokio::time::timeout(OPERATION_TIMEOUT, reports::try_write(&self.0)).await;
-        errors::find_refusal(&written.ok()?.err()?)
-    }
-
     async fn check_ready(&self) -> Result<(), Error> {
         self.run_operation("ready", async {
             self.0
@@ -394,6 +394,11 @@ impl BallotLog for MongoBallots {
             Ok(())
         })
         .await
+    }
+
+    async fn find_write_refusal(&self) -> Option<String> {
+        let written = tokio::time::timeout(OPERATION_TIMEOUT, reports::try_write(&self.0)).await;
+        errors::find_refusal(&written.ok()?.err()?)
     }
 }
 

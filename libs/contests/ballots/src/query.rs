@@ -11,6 +11,8 @@ use crate::Error;
 
 /// Error text for an invalid cursor.
 const INVALID_CURSOR_MESSAGE: &str = "the cursor is not from a page of this log";
+/// Error text while the log of an older format is converted.
+const MIGRATION_MESSAGE: &str = "it is being converted from an older format";
 
 /// Filter for rows of the log.
 #[derive(Debug, Clone, Default)]
@@ -25,7 +27,7 @@ pub struct LogQuery {
     pub since: Option<Timestamp>,
     /// Latest time, exclusive.
     pub until: Option<Timestamp>,
-    /// True for counted ballots only, false for those above their voter's limit only.
+    /// True for counted ballots only, false for the others only.
     pub counted: Option<bool>,
     /// Position to continue from: [`LogPage::next`] of the previous page.
     pub cursor: Option<String>,
@@ -55,19 +57,15 @@ pub struct LoggedBallot {
     pub time: Timestamp,
     /// Id of its batch.
     pub batch: Uuid,
-    /// True if the ballot counts, false if it is above its voter's limit.
+    /// True if the ballot counts, false if it is late or above its voter's limit.
     pub counted: bool,
+    /// True if it arrived after the standings had become final.
+    pub is_late: bool,
     /// Fields with a value, in the definition's order.
     pub values: Vec<(String, FieldValue<'static>)>,
 }
 
 impl LoggedBallot {
-    /// Returns true if the ballot's value of a field passes a filter.
-    pub(crate) fn passes(&self, filter: &FieldFilter) -> bool {
-        let found = self.values.iter().find(|(name, _)| name == filter.name());
-        filter.matches(found.map_or(&FieldValue::Missing, |(_, value)| value))
-    }
-
     /// Builds the row of one ballot.
     pub(crate) fn from_batch(
         batch: &Batch<'_>,
@@ -83,6 +81,7 @@ impl LoggedBallot {
             time: batch.header.time,
             batch: batch.header.batch,
             counted: verdict == BallotVerdict::Counted,
+            is_late: verdict == BallotVerdict::Late,
             values: values
                 .map(|(field, value)| (field.name.clone(), to_owned_value(value)))
                 .collect(),
@@ -128,6 +127,15 @@ impl LogQuery {
 impl Error {
     pub(crate) fn invalid_cursor() -> Self {
         Self(INVALID_CURSOR_MESSAGE.to_owned())
+    }
+
+    pub(crate) fn migrating() -> Self {
+        Self(MIGRATION_MESSAGE.to_owned())
+    }
+
+    /// Returns true if the log only counts at present, because it is being converted.
+    pub fn is_migrating(&self) -> bool {
+        self.0 == MIGRATION_MESSAGE
     }
 
     /// Returns true if [`LogQuery::cursor`] was invalid. A retry does not help.

@@ -8,7 +8,9 @@ use std::collections::HashSet;
 
 use blobs::Error;
 use bytes::Bytes;
-use contests::{ContestRevision, Definition, Gate, NumberedGate, definition::BallotField};
+use contests::{
+    ContestRevision, Definition, Gate, NumberedGate, definition::BallotField, seal::LastActs,
+};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -43,6 +45,16 @@ pub struct ContestChanges {
     pub allows_recount: bool,
     /// True if unread records were reported in any round.
     pub has_unread: bool,
+}
+
+impl ContestChanges {
+    /// Returns the times of the last acts that may have opened the contest.
+    pub fn last_acts(&self) -> LastActs {
+        LastActs {
+            commanded: self.commanded,
+            redefined: self.redefined,
+        }
+    }
 }
 
 /// Progress of a reveal.

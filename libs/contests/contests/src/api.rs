@@ -46,7 +46,7 @@ pub struct BallotRow {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, format = DateTime, nullable = false)]
     pub time: Option<Timestamp>,
-    /// `counted`, `over_limit`, `replaced` or `struck`; for an organizer's entry, `strike` or `restore`.
+    /// `counted`, `over_limit`, `replaced`, `struck` or `late`; for an organizer's entry, `strike` or `restore`.
     pub verdict: &'static str,
     /// Voter.
     #[serde(skip_serializing_if = "Option::is_none")]

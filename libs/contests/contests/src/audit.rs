@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{catch_up::SUPPLEMENT_PRODUCER, standings::Totals};
+use crate::{catch_up::is_supplement_producer, standings::Totals};
 
 mod accepted;
 mod signal;
@@ -67,6 +67,8 @@ pub struct AuditContext<'a> {
     /// True if no ballot that was accepted before the audit began is still on its way to the ledger. Without this
     /// proof, batches may wait in a queue, and no further ballot is called settled, lost or abandoned.
     pub complete: bool,
+    /// True if the standings are final, so that whatever a producer still sends is late.
+    pub is_final: bool,
     /// Accepted ballots by producer, as they were before that proof began. Producers before 0.6.0 stored none.
     pub counts: &'a [ComparedCount],
     /// Lost ballots that the last audit reported.
@@ -104,6 +106,10 @@ pub struct Audit {
     pub unread_accepted: bool,
     /// Ballots of batches that were not confirmed before their producer died. They were never answered with 202.
     pub abandoned: u64,
+    /// Ballots with an unknown outcome that arrived after the standings were final; absent if there are none. They are
+    /// logged, do not count, and are not part of `accepted`.
+    #[serde(default, skip_serializing_if = "crate::api::is_zero")]
+    pub late: u64,
     /// True if nothing is in flight, and nothing is lost without an organizer's consent. `accepted` then covers every
     /// ballot accepted before the audit was requested.
     pub settled: bool,
@@ -130,7 +136,7 @@ pub struct ProducerAudit {
     pub batches: u64,
     /// Batches below its highest number that are not in the ledger.
     pub missing: u64,
-    /// Its accepted ballots.
+    /// Its accepted and late ballots.
     pub accepted: u64,
     /// True if none of its ballots is in flight, or lost without consent.
     pub settled: bool,
@@ -149,7 +155,10 @@ impl Audit {
     ) -> Self {
         let summaries = summaries
             .iter()
-            .filter(|summary| summary.producer != SUPPLEMENT_PRODUCER);
+            .filter(|summary| !is_supplement_producer(summary.producer));
+        let in_ledger: u64 = summaries.clone().map(|summary| summary.ballots).sum();
+        let late = in_ledger.saturating_sub(totals.received() + totals.dead);
+
         let mut sources: BTreeMap<Uuid, (ProducerSummary, Option<&ComparedCount>)> = summaries
             .map(|summary| (summary.producer, (summary.clone(), None)))
             .collect();
@@ -196,7 +205,7 @@ impl Audit {
         let producers: Vec<ProducerAudit> = parts.iter().map(settle).collect();
         Self {
             contest: contest.to_owned(),
-            accepted: sum(|p| p.producer.accepted),
+            accepted: sum(|p| p.producer.accepted).saturating_sub(late),
             received: totals.received(),
             totals,
             in_flight: Interval {
@@ -208,6 +217,7 @@ impl Audit {
             unread: 0,
             unread_accepted: false,
             abandoned: sum(|p| p.abandoned),
+            late,
             settled: context.complete && producers.iter().all(|producer| producer.settled),
             producers,
         }
@@ -256,12 +266,13 @@ impl AuditedProducer {
                 .min(missing_ballots)
         };
         // A batch that was never confirmed was never accepted.
-        let abandoned = if gone { missing_ballots - lost } else { 0 };
+        let has_ended = gone || (context.complete && context.is_final);
+        let abandoned = if has_ended { missing_ballots - lost } else { 0 };
         let in_flight = missing_ballots - lost - abandoned;
         // If the producer's newest entry is a beat or its last batch, all batches before that were confirmed.
         // `complete` proves that none came after it. If ballots are lost, their beat may be lost, too.
         let is_idle = summary.last || summary.beat || (lost > 0 && confirmed >= summary.highest);
-        let bounded = gone || (context.complete && is_idle);
+        let bounded = has_ended || (context.complete && is_idle);
         let producer = ProducerAudit {
             id: summary.producer,
             batches: summary.entries,

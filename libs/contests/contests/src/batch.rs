@@ -34,11 +34,13 @@ pub const SUBJECT_PREFIX: &str = "contests/";
 pub const MAX_BYTES: usize = 256 * 1024;
 /// Upper bound for the size of a header, in bytes. Ingest reserves this much in each batch.
 pub const MAX_HEADER_BYTES: usize = 2 * 1024;
+/// Highest number of a batch. The script of the counters keeps 14 digits.
+const MAX_NUMBER: u64 = 1 << 46;
 
 /// Header of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BatchHeader {
-    /// Id of the batch: a UUID v7, or a v5 if it was extracted for the dead letters. So ids do not always sort by time.
+    /// Id of the batch: a UUID v7, or a v5 if it derives from another batch. So ids do not always sort by time.
     pub batch: Uuid,
     /// [Log name](crate::round) of the contest's round.
     pub contest: String,
@@ -48,8 +50,6 @@ pub struct BatchHeader {
     pub revision: ContestRevision,
     /// Words of the lane's routing key.
     pub words: Vec<String>,
-    /// Counter slot that the batch adds to.
-    pub slot: u16,
     /// Ingest process that made the batch.
     pub producer: Uuid,
     /// Number among the producer's batches of this contest, from 1, without gaps.
@@ -110,6 +110,49 @@ impl<'a> DecodedBallot<'a> {
 }
 
 impl<'a> Batch<'a> {
+    /// Starts a batch from what the log keeps of its header.
+    pub fn from_log(batch: Uuid, contest: &str, time: Timestamp, fields: Vec<FieldHeader>) -> Self {
+        let header = BatchHeader {
+            batch,
+            contest: contest.to_owned(),
+            kind: ContestKind::Votes,
+            revision: ContestRevision(0),
+            words: vec![],
+            producer: batch,
+            number: 1,
+            ballots: 0,
+            cumulative: 0,
+            confirmed: 0,
+            last: false,
+            time,
+            fields,
+        };
+        Self {
+            header,
+            ballots: vec![],
+            values: vec![],
+        }
+    }
+
+    /// Adds a ballot with one value per field of the header.
+    pub fn push(
+        &mut self,
+        tenant: &'a str,
+        id: BallotId<'a>,
+        voter: Option<&'a str>,
+        values: impl Iterator<Item = FieldValue<'a>>,
+    ) {
+        let first_value = self.values.len();
+        self.values.extend(values);
+        self.ballots.push(DecodedBallot {
+            tenant,
+            id,
+            voter,
+            first_value,
+        });
+        self.header.ballots += 1;
+    }
+
     /// Returns a ballot's values in the order of the header's fields.
     pub fn values(&self, ballot: &DecodedBallot<'a>) -> &[FieldValue<'a>] {
         self.values

@@ -8,6 +8,8 @@
 //! file at another time. A delayed batch makes the standings unsettled until it has its supplement.
 
 mod coverage;
+mod cut;
+mod recount;
 mod supplement;
 mod survey;
 
@@ -15,10 +17,15 @@ use std::collections::BTreeSet;
 
 pub use self::{
     coverage::{Coverage, Progress, RankingGaps},
-    supplement::{CountedBallot, SUPPLEMENT_PRODUCER, Supplement, share_id_prefix},
+    cut::Cut,
+    recount::CountedRows,
+    supplement::{CountedBallot, Supplement, SupplementNumbers, share_id_prefix},
     survey::RevisionSurvey,
 };
-pub(crate) use self::{supplement::LATE_VALUES, survey::count_revision};
+pub(crate) use self::{
+    supplement::{LATE_VALUES, is_supplement_producer},
+    survey::count_revision,
+};
 use crate::{
     Definition,
     definition::{BallotField, Tally},
@@ -32,9 +39,16 @@ pub enum Addition {
     Tally(String),
     /// With corrections, the texts of a field that no tally needed.
     Field(String),
+    /// The rows that a tally has got under this higher `max_keys`.
+    Rows(String, usize),
 }
 
 impl Addition {
+    /// Returns the rows that a tally gets under its current limit.
+    pub fn rows_of(tally: &Tally) -> Self {
+        Self::Rows(tally.name.clone(), tally.max_keys)
+    }
+
     /// Returns true if the batches of an earlier revision get a supplement with it.
     pub fn is_missing_from(&self, earlier: &Definition, current: &Definition) -> bool {
         let mut additions = current
@@ -49,6 +63,7 @@ impl Addition {
         match self {
             Self::Tally(name) => name.clone(),
             Self::Field(name) => format!(".{name}"),
+            Self::Rows(name, limit) => format!("{name}>{limit}"),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Decides which ballots count in a contest with `voters.corrections`: each voter's last one, per value of `voters.per`,
 //! unless the organizer has struck it, or its judge has no seat.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
 pub use crate::ledger::versions::BallotVersion;
 use crate::{
@@ -12,6 +12,7 @@ use crate::{
         versions::SEAT_LIMIT,
     },
     spelling::normalized,
+    standings::Counters,
     strike::{Ruling, StrikeTarget},
 };
 
@@ -29,17 +30,20 @@ pub enum LogVerdict {
     Replaced,
     /// The organizer has struck the ballot, or its voter.
     Struck,
+    /// Its outcome was unknown, and it arrived after the standings were final.
+    Late,
     /// The entry is no ballot, but the organizer's.
     Ruling(Ruling),
 }
 
 impl LogVerdict {
     /// All verdicts.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Counted,
         Self::OverLimit,
         Self::Replaced,
         Self::Struck,
+        Self::Late,
         Self::Ruling(Ruling::Strike),
         Self::Ruling(Ruling::Restore),
     ];
@@ -58,6 +62,7 @@ impl LogVerdict {
             Self::OverLimit => "over_limit",
             Self::Replaced => "replaced",
             Self::Struck => "struck",
+            Self::Late => "late",
             Self::Ruling(Ruling::Strike) => "strike",
             Self::Ruling(Ruling::Restore) => "restore",
         }
@@ -85,7 +90,7 @@ pub struct Corrections<'c> {
 
 impl<'c> Corrections<'c> {
     /// Reads the counters of a contest with corrections.
-    pub fn read(definition: &Definition, counters: &'c BTreeMap<String, i64>) -> Self {
+    pub fn read(definition: &Definition, counters: &'c Counters) -> Self {
         let (versions, excess) = read_versions(definition, counters);
         let mut verdicts = HashMap::new();
         let mut last_ids = HashMap::new();
@@ -161,7 +166,10 @@ impl<'c> Corrections<'c> {
             }
             LogVerdict::Counted => self.current.push(version),
             LogVerdict::Struck => self.struck.push(version),
-            LogVerdict::OverLimit | LogVerdict::Replaced | LogVerdict::Ruling(_) => {}
+            LogVerdict::OverLimit
+            | LogVerdict::Replaced
+            | LogVerdict::Late
+            | LogVerdict::Ruling(_) => {}
         }
     }
 
@@ -190,7 +198,7 @@ impl<'c> Corrections<'c> {
     }
 
     /// Returns the counters that the tallies would have if only the current ballots had been cast.
-    pub(crate) fn recount(&self, definition: &Definition) -> BTreeMap<String, i64> {
+    pub(crate) fn recount(&self, definition: &Definition) -> Counters {
         let increments = definition.tallies.iter().flat_map(|tally| {
             let used = tally.list_used_fields();
             let allowed = self
@@ -235,7 +243,7 @@ fn assign_seats<'c>(
 /// Returns the ballots and rulings in the order in which they were accepted, and the number of those without a counter.
 fn read_versions<'c>(
     definition: &Definition,
-    counters: &'c BTreeMap<String, i64>,
+    counters: &'c Counters,
 ) -> (Vec<BallotVersion<'c>>, u64) {
     // Keys begin with the time, so these are the oldest copy of each ballot, and the number of its counted copies.
     let mut by_id: HashMap<(&str, &str), (BallotVersion<'c>, i64)> = HashMap::new();

@@ -57,9 +57,9 @@ pub const MAX_VALUES: usize = 256;
 /// Maximum number of characters of a title.
 pub const MAX_TITLE_LENGTH: usize = 200;
 /// Highest `max_keys` of a tally.
-pub const MAX_TALLY_KEYS: usize = 100_000;
-/// Default `max_keys` of a tally.
-pub const DEFAULT_TALLY_KEYS: usize = 10_000;
+pub const MAX_TALLY_KEYS: usize = 10_000_000;
+/// Default `max_keys` of a tally. Stored definitions leave the default out, so their revisions do not depend on it.
+pub const DEFAULT_TALLY_KEYS: usize = 1_000_000;
 /// Highest `voters.judges`.
 pub const MAX_JUDGES: u32 = 1_000;
 /// Field with the name of a judge, if a jury has one.

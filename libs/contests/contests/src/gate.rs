@@ -1,5 +1,7 @@
 //! Gates: open and close a contest by its schedule and by commands.
 
+use std::time::Duration;
+
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -9,6 +11,16 @@ use crate::{Edition, Round, definition::OpenPeriod, unread::RoundEnd};
 #[cfg(test)]
 mod tests;
 
+/// Time for which a process accepts ballots after it began to check a contest's gate. Whoever confirms a close waits
+/// this long first.
+pub const GATE_LEASE: Duration = Duration::from_secs(3);
+/// Time after a close before standings may be final. A process that was paused may accept ballots until its lease ends,
+/// and answers 202 for at most two more seconds.
+pub const MIN_TIME_TO_FINAL: Duration = GATE_LEASE.saturating_add(Duration::from_secs(2));
+/// Time for which tally heeds the warning that an ingest cannot read gates. That one repeats it every second.
+pub const WARNING_TIME: Duration = Duration::from_secs(10);
+/// Time limit for tally's proof that the queues have delivered. A warning that is sent meanwhile may be missed.
+pub const DELIVERY_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum number of commands that a gate keeps: the current one and future ones.
 const MAX_STEPS: usize = 16;
 /// Maximum number of ended rounds whose times a gate keeps. Each change of a gate stores all of them.
@@ -88,7 +100,7 @@ impl GateStep {
     }
 }
 
-/// A gate with the number of its last change, which tells a newer gate from an older one.
+/// A gate with the number of its last change. A newer gate has a higher number.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NumberedGate {
     /// Number of the last change; 0 if there was none.
@@ -188,6 +200,13 @@ impl Gate {
             true => ContestState::Open,
             false => ContestState::Upcoming,
         }
+    }
+
+    /// Returns true if the contest is open from `now` until `until`.
+    pub fn stays_open(&self, period: &OpenPeriod, now: Timestamp, until: Timestamp) -> bool {
+        let is_closing = |step: &GateStep| !step.open && now < step.at && step.at <= until;
+        self.state_at(period, now) == ContestState::Open
+            && !self.all_steps(period).iter().any(is_closing)
     }
 
     /// Returns the next time at which the state may change without a new command.

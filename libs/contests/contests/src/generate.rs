@@ -9,7 +9,7 @@ use crate::definition::{BallotField, Definition, FieldType, MAX_INTEGER};
 
 mod invalid;
 mod names;
-mod random;
+pub(crate) mod random;
 #[cfg(test)]
 mod tests;
 

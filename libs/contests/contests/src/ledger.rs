@@ -1,20 +1,23 @@
 //! Ledger entries: the verdicts of a batch and its effect on the counters.
 
-use std::collections::BTreeMap;
-
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::definition::{ContestRevision, Measure, Tally};
+use crate::{
+    definition::{ContestRevision, Measure, Tally},
+    standings::Counters,
+};
 
 mod from_verdicts;
+mod numbers;
 #[cfg(test)]
 mod tests;
 pub(crate) mod versions;
 
 pub use from_verdicts::BatchMismatch;
 pub(crate) use from_verdicts::count_tally;
+pub use numbers::EntryNumbers;
 pub use versions::{MAX_RULINGS, MAX_VERSIONS, RULINGS, VERSIONS};
 
 /// Separates the parts of a counter's key. In the counter's name, it also separates the tally from the key. No text of
@@ -38,6 +41,11 @@ pub(crate) const MISSING_PREFIX: char = '?';
 /// 0 has any ballot left. Most contests have no such ballots, and so need no second counter. In an average of
 /// times, they count the times of zero.
 pub(crate) const NON_POSITIVE_PREFIX: char = '#';
+
+/// Name of the counter with the bytes of a round's rows that count toward the limit of its tenant. It has one empty key.
+pub const ROW_BYTES: &str = "~r";
+/// Bytes that Redis needs for a counter besides its name, about.
+const COUNTER_BYTES: usize = 60;
 
 /// Highest number of [`ValueCounter`]s of a tally.
 const MAX_VALUE_COUNTERS: usize = 3;
@@ -75,14 +83,21 @@ pub(crate) fn list_value_counters(tally: &Tally) -> Vec<ValueCounter> {
     }
 }
 
+impl Tally {
+    /// Returns about how many bytes the counters of a row take in Redis.
+    pub fn estimate_row_bytes(&self, key: &str) -> u64 {
+        let counters = 1 + list_value_counters(self).len();
+        (counters * (COUNTER_BYTES + self.name.len() + key.len())) as u64
+    }
+}
+
 /// Returns the keys and amounts of the counters with this name, by key.
 pub(crate) fn list_counters<'c>(
-    counters: &'c BTreeMap<String, i64>,
+    counters: &'c Counters,
     name: &str,
 ) -> impl Iterator<Item = (&'c str, i64)> + use<'c> {
-    let prefix = format!("{name}{KEY_SEPARATOR}");
-    let own = counters.range(prefix.clone()..);
-    own.map_while(move |(counter, amount)| Some((counter.strip_prefix(&prefix)?, *amount)))
+    let own = counters.select(name).iter_from(0);
+    own.map(|(key, amount)| (key, *amount))
 }
 
 /// Returns the value of the counter with this name after another amount.
@@ -108,6 +123,8 @@ pub enum BallotVerdict {
     OverLimit,
     /// The ballot does not fit the definition and went to the dead letters.
     Dead,
+    /// The ballot was never confirmed, and arrived after the standings had become final.
+    Late,
 }
 
 /// Amount that a batch adds to one counter.
@@ -130,9 +147,7 @@ pub struct LedgerEntry {
     pub contest: String,
     /// Revision of the definition that ingest checked the ballots against.
     pub revision: ContestRevision,
-    /// Counter slot that the batch adds to.
-    pub slot: u16,
-    /// Ingest process that made the batch.
+    /// Ingest process that made the batch, or the writer of a supplement.
     pub producer: Uuid,
     /// Number among the producer's batches of this contest, from 1, without gaps.
     pub number: u64,
@@ -163,7 +178,17 @@ pub struct LedgerEntry {
 impl Increment {
     /// Returns the counter's name in a store: tally and key, joined by [`KEY_SEPARATOR`].
     pub fn counter_name(&self) -> String {
-        format!("{}{KEY_SEPARATOR}{}", self.tally, self.key)
+        let mut name = String::with_capacity(self.tally.len() + 1 + self.key.len());
+        self.write_counter_name(&mut name);
+        name
+    }
+
+    /// Replaces a text by [`Self::counter_name`].
+    pub fn write_counter_name(&self, name: &mut String) {
+        name.clear();
+        name.push_str(&self.tally);
+        name.push(KEY_SEPARATOR);
+        name.push_str(&self.key);
     }
 }
 
@@ -178,8 +203,13 @@ impl LedgerEntry {
     }
 
     /// Merges the amounts of excess keys into the tally's counter [`OTHERS_KEY`]. `has_counter` returns false for keys
-    /// above the tally's `max_keys`.
-    pub fn merge_excess_keys(&mut self, tally: &str, has_counter: impl Fn(&str) -> bool) {
+    /// above the `limit`.
+    pub fn merge_excess_keys(
+        &mut self,
+        tally: &str,
+        limit: usize,
+        has_counter: impl Fn(&str) -> bool,
+    ) {
         let prefixes = [
             SUM_PREFIX,
             MAXIMUM_PREFIX,
@@ -190,20 +220,16 @@ impl LedgerEntry {
         let is_excess = |one: &mut Increment| {
             one.tally.trim_start_matches(prefixes) == tally && !has_counter(&one.key)
         };
-        let excess = self
-            .increments
-            .extract_if(.., is_excess)
-            .filter(|increment| increment.tally == tally);
-        if let Some(amount) = excess
-            .map(|increment| increment.amount)
-            .reduce(|sum, amount| sum + amount)
-        {
+        let excess = Vec::from_iter(self.increments.extract_if(.., is_excess));
+        if !excess.is_empty() {
+            let own = excess.iter().filter(|increment| increment.tally == tally);
+            let amount = own.map(|increment| increment.amount).sum();
             self.increments.push(Increment {
                 tally: tally.to_owned(),
                 key: OTHERS_KEY.to_owned(),
                 amount,
             });
-            self.increments.sort();
+            self.note_cut(tally, limit);
         }
     }
 

@@ -6,7 +6,7 @@
 //! Terms: a *lane* holds the ballots of one contest that share a routing key; a *batch* is one message of a lane; a
 //! *segment* is a part of a batch with ballots of one request; a *beat* is an empty batch, which reports that all
 //! earlier ones are confirmed; a *producer* is one run of an ingest process. A *verdict* says whether a ballot counts,
-//! and if not, why. A *slot* is one of several sets of counters of a contest, which the standings add up.
+//! and if not, why.
 
 pub mod api;
 pub mod audit;
@@ -29,10 +29,12 @@ pub mod jury;
 pub mod ledger;
 pub mod round;
 pub mod samples;
+pub mod seal;
 pub mod spelling;
 pub mod standings;
 pub mod strike;
 pub mod templates;
+mod text_map;
 pub mod unread;
 
 pub use audit::Audit;
@@ -42,6 +44,6 @@ pub use definition::{ContestKind, ContestRevision, Definition};
 pub use edit::Choice;
 pub use edition::Edition;
 pub use gate::{Gate, NumberedGate};
-pub use ledger::{BallotVerdict, Increment, LedgerEntry};
+pub use ledger::{BallotVerdict, EntryNumbers, Increment, LedgerEntry};
 pub use round::Round;
 pub use standings::Standings;

@@ -34,9 +34,17 @@ pub(crate) fn limit_spelling(name_bytes: usize) -> usize {
     SPELLING_FACTOR * name_bytes + SPACING_BYTES
 }
 
+/// Returns true if a byte of the text is wanted. Every text of every ballot comes here, and a loop without an early
+/// exit lets the processor test many bytes at once.
+pub(crate) fn has_byte(text: &str, is_wanted: impl Fn(u8) -> bool) -> bool {
+    text.bytes()
+        .fold(false, |found, byte| found | is_wanted(byte))
+}
+
 /// Normalizes a text: composed (NFC), with plain spaces. Borrows if it is already normalized, as almost all texts are.
 pub fn normalized(text: &str) -> Cow<'_, str> {
-    if text.is_ascii()
+    // Below U+0300 there are no combining marks, and the only no-break space begins with 0xc2.
+    if !has_byte(text, |byte| byte >= 0xcc || byte == 0xc2)
         || (!text.contains(NO_BREAK_SPACES) && is_nfc_quick(text.chars()) == IsNormalized::Yes)
     {
         return Cow::Borrowed(text);
@@ -127,7 +135,8 @@ pub fn fold_accents(text: &str) -> impl Iterator<Item = char> {
 
 /// Joins the lines of a text: each line break or tab, with the blanks around it, becomes a space.
 pub fn join_lines(text: Cow<'_, str>) -> Cow<'_, str> {
-    if !text.contains(BREAKS) {
+    let may_break = has_byte(&text, |byte| matches!(byte, b'\t'..=b'\r' | 0xc2 | 0xe2));
+    if !may_break || !text.contains(BREAKS) {
         return text;
     }
     text.split(BREAKS)

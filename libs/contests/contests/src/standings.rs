@@ -11,43 +11,52 @@ use crate::{
     gate::ContestState,
 };
 
+mod counters;
 mod history;
+mod index;
+#[cfg(test)]
+mod index_tests;
 mod rank;
 mod ranking;
 mod ranking_json;
 #[cfg(test)]
 mod recount_tests;
 mod rows;
+mod sort_key;
 mod sorted;
 mod spellings;
 #[cfg(test)]
 mod tests;
 mod totals;
+mod value_format;
 
+pub use counters::Counters;
 pub use history::{
     HistoryRecorder, MAX_HISTORY_ROWS, RowHistory, StandingsHistory, StandingsWithHistory,
 };
+pub use index::RankingIndex;
 pub use rank::{Rankings, StandingsFilter, StandingsStatus, Surroundings};
 pub use ranking::{FoundRow, Ranking, RankingKind, RankingRow, RowValue};
 use ranking_json::RankingJson;
-pub use rows::AVERAGE_DECIMALS;
+pub use value_format::AVERAGE_DECIMALS;
 
-/// Maximum value of the query parameter `top` of `GET /contests/{contest}/standings`. Without this parameter, the
-/// server returns all rows.
+/// Maximum value of the query parameter `top` of `GET /contests/{contest}/standings`.
 pub const MAX_REQUESTED_ROWS: usize = 10_000;
+/// Number of rows per tally that the server returns without that parameter. `offset` selects further ones.
+pub const MAX_RETURNED_ROWS: usize = 100_000;
 /// Number of rows on each side of a requested key, unless the request names one.
 pub const DEFAULT_NEIGHBORS: usize = 2;
 /// Says why a ranking is in [`Standings::withheld`], and how to get it.
 pub const WITHHELD_REASON: &str = "This ranking would show a hidden field. Its owner can count the ballots of \
     `contest export --with-hidden` in another contest. Taking the field out of `hidden` also shows it in the log.";
 
-/// Counters and totals of one or several slots, summed from ledger entries.
+/// Counters and totals of a round, summed from ledger entries.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Counts {
     /// Sums over the entries.
     pub totals: Totals,
     /// Counters by name ([`crate::Increment::counter_name`]).
-    pub counters: BTreeMap<String, i64>,
+    pub counters: Counters,
 }
 
 /// Sums over ledger entries.
@@ -100,6 +109,10 @@ pub struct Standings {
     /// True if an organizer has accepted that loss; absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub loss_accepted: bool,
+    /// Tallies that lack rows because of a limit; absent if there are none. The standings name no winner and are not
+    /// final until an organizer raises `max_keys` or accepts the cut.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cut: Vec<String>,
     /// Increases with every batch that is counted.
     pub version: u64,
     /// Sums over all ballots.

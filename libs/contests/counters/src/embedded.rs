@@ -1,28 +1,37 @@
 //! Contest counters in the embedded database.
 
-use std::time::Duration;
-
 use ::embedded::Database;
 use async_trait::async_trait;
-use contests::{LedgerEntry, standings::Counts};
-use jiff::Timestamp;
+use contests::{EntryNumbers, LedgerEntry};
 use rusqlite::{Connection, OptionalExtension, Transaction, params};
 use state_base::{Error, measure};
 use uuid::Uuid;
 
 use crate::{
-    AppliedPart, CounterSlot, CounterStore, EntryOutcome, VERSION_FIELD, collect_counts,
-    list_increments,
+    CounterCursor, CounterPage, CounterSet, CounterStore, VERSION_FIELD, merge_increments,
 };
 
+/// Number of fields that one page has.
+const PAGE_FIELDS: u16 = 5_000;
+/// Number of changes that a set can have. Its first one has a random multiple of this as its number, so a reader notices
+/// if the set was deleted meanwhile.
+const MAX_CHANGES: i64 = 1 << 36;
+
+/// `change` is the number of the write that has last changed a counter.
+/// `counter_range` has the numbers of the applied entries, and `counter_filled` the sets that are filled. The two
+/// dropped tables have the counters of formats up to 7.
 const SCHEMA: &str = "
-CREATE TABLE IF NOT EXISTS tally (
-  contest TEXT NOT NULL, generation INTEGER NOT NULL, slot INTEGER NOT NULL, field TEXT NOT NULL,
-  value INTEGER NOT NULL, PRIMARY KEY (contest, generation, slot, field)) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS tally_batch (
-  contest TEXT NOT NULL, generation INTEGER NOT NULL, slot INTEGER NOT NULL, batch BLOB NOT NULL,
-  time INTEGER NOT NULL, PRIMARY KEY (contest, generation, slot, batch)) WITHOUT ROWID;
-CREATE INDEX IF NOT EXISTS tally_batch_time ON tally_batch (contest, generation, slot, time);
+CREATE TABLE IF NOT EXISTS counter (
+  contest TEXT NOT NULL, generation INTEGER NOT NULL, field TEXT NOT NULL, value INTEGER NOT NULL,
+  change INTEGER NOT NULL, PRIMARY KEY (contest, generation, field)) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS counter_change ON counter (contest, generation, change);
+CREATE TABLE IF NOT EXISTS counter_range (
+  contest TEXT NOT NULL, generation INTEGER NOT NULL, producer BLOB NOT NULL, first INTEGER NOT NULL,
+  last INTEGER NOT NULL, PRIMARY KEY (contest, generation, producer, first)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS counter_filled (
+  contest TEXT NOT NULL, generation INTEGER NOT NULL, PRIMARY KEY (contest, generation)) WITHOUT ROWID;
+DROP TABLE IF EXISTS tally;
+DROP TABLE IF EXISTS tally_batch;
 ";
 
 /// Contest counters of a data folder.
@@ -47,168 +56,219 @@ impl EmbeddedCounterStore {
     }
 }
 
-struct PreparedEntry {
-    contest: String,
-    slot: u16,
-    batch: Uuid,
-    fields: Vec<(String, i64)>,
+/// Adds the number of an entry to the ranges. Returns false if one has it already.
+fn add_number(
+    tx: &Transaction<'_>,
+    set: &CounterSet,
+    entry: &LedgerEntry,
+) -> rusqlite::Result<bool> {
+    let (producer, number) = (entry.producer.as_bytes(), entry.number.cast_signed());
+    let key = params![set.contest, set.generation, producer, number];
+
+    let select = "SELECT first, last FROM counter_range
+                  WHERE contest = ?1 AND generation = ?2 AND producer = ?3 AND first <= ?4 ORDER BY first DESC LIMIT 1";
+    let before: Option<(i64, i64)> = tx
+        .prepare_cached(select)?
+        .query_row(key, |row| row.try_into())
+        .optional()?;
+    let first = match before {
+        Some((_, last)) if last >= number => return Ok(false),
+        Some((first, last)) if last + 1 == number => first,
+        _ => number,
+    };
+
+    let delete = "DELETE FROM counter_range
+                  WHERE contest = ?1 AND generation = ?2 AND producer = ?3 AND first = ?4 + 1 RETURNING last";
+    let last: Option<i64> = tx
+        .prepare_cached(delete)?
+        .query_row(key, |row| row.get(0))
+        .optional()?;
+
+    let range = params![
+        set.contest,
+        set.generation,
+        producer,
+        first,
+        last.unwrap_or(number)
+    ];
+    tx.prepare_cached("REPLACE INTO counter_range VALUES (?1, ?2, ?3, ?4, ?5)")?
+        .execute(range)?;
+    Ok(true)
 }
 
-fn apply_entry(
+fn apply_entries(
     tx: &Transaction<'_>,
-    generation: u32,
-    entry: &PreparedEntry,
-    until: i64,
-) -> rusqlite::Result<EntryOutcome> {
-    let slot = entry.slot;
-    let batch = entry.batch.as_bytes();
-    let now = Timestamp::now().as_millisecond();
-    let since = "SELECT time FROM tally_batch WHERE contest = ?1 AND generation = ?2 AND slot = ?3 AND batch = ?4";
-    let parameters = params![entry.contest, generation, slot, batch];
-    let since: Option<i64> = tx
-        .prepare_cached(since)?
-        .query_row(parameters, |row| row.get(0))
-        .optional()?;
-    if let Some(since) = since {
-        return Ok(EntryOutcome::AlreadyApplied(Duration::from_millis(
-            u64::try_from(now - since).unwrap_or(0),
-        )));
-    }
-    if now > until {
-        return Ok(EntryOutcome::TooLate);
-    }
+    set: &CounterSet,
+    entries: &[LedgerEntry],
+) -> rusqlite::Result<Vec<bool>> {
+    let is_new: Vec<bool> = entries
+        .iter()
+        .map(|entry| add_number(tx, set, entry))
+        .collect::<rusqlite::Result<_>>()?;
+
+    let new = entries.iter().zip(&is_new).filter(|(_, is_new)| **is_new);
+    let mut fields = Vec::from_iter(merge_increments(new.map(|(entry, _)| entry)));
+    fields.sort_unstable();
+
+    let change = match find_last_change(tx, set)? {
+        Some(last) => last + 1,
+        None => tx.query_row("SELECT abs(random() / 2) / ?1 * ?1", [MAX_CHANGES], |row| {
+            row.get(0)
+        })?,
+    };
+
     // As in Redis, counters stop at 2^53, and those with `MAXIMUM_PREFIX` keep their highest amount.
-    let add = "INSERT INTO tally (contest, generation, slot, field, value) VALUES (?1, ?2, ?3, ?4, ?5)
-               ON CONFLICT DO UPDATE SET value = CASE WHEN substr(field, 1, 1) = '^' THEN max(value, excluded.value)
+    let add = "INSERT INTO counter (contest, generation, field, value, change) VALUES (?1, ?2, ?3, ?4, ?5)
+               ON CONFLICT DO UPDATE SET change = ?5,
+               value = CASE WHEN substr(field, 1, 1) = '^' THEN max(value, excluded.value)
                ELSE max(-(1 << 53), min(1 << 53, value + excluded.value)) END";
     let mut add = tx.prepare_cached(add)?;
-    for (field, amount) in &entry.fields {
-        add.execute(params![entry.contest, generation, slot, field, amount])?;
+    for (field, amount) in fields {
+        add.execute(params![set.contest, set.generation, field, amount, change])?;
     }
-    let remember = "INSERT INTO tally_batch (contest, generation, slot, batch, time) VALUES (?1, ?2, ?3, ?4, ?5)";
-    tx.prepare_cached(remember)?
-        .execute(params![entry.contest, generation, slot, batch, now])?;
-    Ok(EntryOutcome::Applied)
+    Ok(is_new)
 }
 
-fn read_version(db: &Connection, slot: &CounterSlot) -> rusqlite::Result<u64> {
-    let sql = "SELECT value FROM tally WHERE contest = ?1 AND generation = ?2 AND slot = ?3 AND field = ?4";
-    let parameters = params![slot.contest, slot.generation, slot.slot, VERSION_FIELD];
-    let found: Option<i64> = db
-        .prepare_cached(sql)?
-        .query_row(parameters, |row| row.get(0))
-        .optional()?;
-    Ok(found
-        .and_then(|version| u64::try_from(version).ok())
-        .unwrap_or(0))
+fn read_numbers(db: &Connection, set: &CounterSet) -> rusqlite::Result<EntryNumbers> {
+    let sql =
+        "SELECT producer, first, last FROM counter_range WHERE contest = ?1 AND generation = ?2";
+    let mut select = db.prepare_cached(sql)?;
+    let mut rows = select.query(params![set.contest, set.generation])?;
+
+    let mut numbers = EntryNumbers::default();
+    while let Some(row) = rows.next()? {
+        let (producer, first, last): ([u8; 16], i64, i64) = row.try_into()?;
+        numbers.insert(
+            Uuid::from_bytes(producer),
+            first.cast_unsigned()..=last.cast_unsigned(),
+        );
+    }
+    Ok(numbers)
 }
 
-fn read_counts(db: &Connection, slot: &CounterSlot) -> rusqlite::Result<Counts> {
-    let sql = "SELECT field, value FROM tally WHERE contest = ?1 AND generation = ?2 AND slot = ?3";
-    let mut statement = db.prepare_cached(sql)?;
-    let rows = statement.query_map(params![slot.contest, slot.generation, slot.slot], |row| {
-        Ok((row.get(0)?, row.get(1)?))
-    })?;
-    Ok(collect_counts(
-        rows.collect::<rusqlite::Result<Vec<_>>>()?.into_iter(),
-    ))
+fn read_version(db: &Connection, set: &CounterSet) -> rusqlite::Result<Option<u64>> {
+    let sql = "SELECT coalesce((SELECT value FROM counter WHERE contest = ?1 AND generation = ?2 AND field = ?3), 0)
+               FROM counter_filled WHERE contest = ?1 AND generation = ?2";
+    let parameters = params![set.contest, set.generation, VERSION_FIELD];
+    db.prepare_cached(sql)?
+        .query_row(parameters, |row| row.get(0).map(i64::cast_unsigned))
+        .optional()
 }
 
-fn list_applied_parts(
+fn find_last_change(db: &Connection, set: &CounterSet) -> rusqlite::Result<Option<i64>> {
+    db.prepare_cached("SELECT max(change) FROM counter WHERE contest = ?1 AND generation = ?2")?
+        .query_row(params![set.contest, set.generation], |row| row.get(0))
+}
+
+/// Reads in the order of the changes, so a counter that changes meanwhile comes again.
+fn read_page(
     db: &Connection,
-    slot: &CounterSlot,
-    before: i64,
-    limit: usize,
-) -> rusqlite::Result<Vec<AppliedPart>> {
-    let sql = "SELECT batch FROM tally_batch WHERE contest = ?1 AND generation = ?2 AND slot = ?3 AND time <= ?4
-               ORDER BY time LIMIT ?5";
-    let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-    let parameters = params![slot.contest, slot.generation, slot.slot, before, limit];
-    let mut statement = db.prepare_cached(sql)?;
-    let parts = statement.query_map(parameters, |row| {
-        Ok(AppliedPart {
-            batch: Uuid::from_bytes(row.get(0)?),
-            part: 0,
-        })
-    })?;
-    parts.collect()
+    set: &CounterSet,
+    after: CounterCursor,
+) -> rusqlite::Result<CounterPage> {
+    let last = find_last_change(db, set)?.unwrap_or(0);
+    let first = last - last % MAX_CHANGES;
+    let known = after.change.parse().ok();
+    let known = known.filter(|change| (first..=last).contains(change));
+    let (mut change, mut field) =
+        known.map_or((first, String::new()), |known| (known, after.field));
+
+    let sql = "SELECT change, field, value FROM counter
+               WHERE contest = ?1 AND generation = ?2 AND (change, field) > (?3, ?4) AND change < ?5
+               ORDER BY change, field LIMIT ?6";
+    let end = first + MAX_CHANGES;
+    let mut select = db.prepare_cached(sql)?;
+    let mut rows = select.query(params![
+        set.contest,
+        set.generation,
+        change,
+        field,
+        end,
+        PAGE_FIELDS
+    ])?;
+
+    let mut fields = Vec::new();
+    while let Some(row) = rows.next()? {
+        let amount;
+        (change, field, amount) = row.try_into()?;
+        fields.push((field.clone(), amount));
+    }
+
+    let change = change.to_string();
+    Ok(CounterPage {
+        is_first: known.is_none(),
+        is_last: fields.len() < PAGE_FIELDS.into(),
+        fields,
+        size: None,
+        cursor: CounterCursor { change, field },
+    })
 }
 
 #[async_trait]
 impl CounterStore for EmbeddedCounterStore {
     async fn apply_entries(
         &self,
-        generation: u32,
+        set: &CounterSet,
         entries: &[LedgerEntry],
-        until: Timestamp,
-    ) -> Result<Vec<EntryOutcome>, Error> {
-        let prepare = |entry: &LedgerEntry| PreparedEntry {
-            contest: entry.contest.clone(),
-            slot: entry.slot,
-            batch: entry.batch,
-            fields: list_increments(entry).collect(),
-        };
-        let prepared: Vec<_> = entries.iter().map(prepare).collect();
-        let until = until.as_millisecond();
-        self.write("tally_apply", move |tx| {
-            prepared
-                .iter()
-                .map(|entry| apply_entry(tx, generation, entry, until))
-                .collect()
-        })
-        .await
+    ) -> Result<Vec<bool>, Error> {
+        let (set, entries) = (set.clone(), entries.to_vec());
+        self.write("tally_apply", move |tx| apply_entries(tx, &set, &entries))
+            .await
     }
 
-    async fn read_version(&self, slot: &CounterSlot) -> Result<u64, Error> {
-        measure("tally_version", async {
-            Ok(self.database.read(|db| read_version(db, slot))?)
-        })
-        .await
-    }
-
-    async fn read_counts(&self, slot: &CounterSlot) -> Result<Counts, Error> {
-        let slot = slot.clone();
-        measure("tally_counts", async {
-            Ok(self.database.scan(move |db| read_counts(db, &slot)).await?)
-        })
-        .await
-    }
-
-    async fn list_applied_parts(
-        &self,
-        slot: &CounterSlot,
-        before: Timestamp,
-        limit: usize,
-    ) -> Result<Vec<AppliedPart>, Error> {
-        let slot = slot.clone();
-        let before = before.as_millisecond();
-        let read = self
-            .database
-            .scan(move |db| list_applied_parts(db, &slot, before, limit));
+    async fn read_numbers(&self, set: &CounterSet) -> Result<EntryNumbers, Error> {
+        let set = set.clone();
+        let read = self.database.scan(move |db| read_numbers(db, &set));
         measure("tally_remembered", async { Ok(read.await?) }).await
     }
 
-    async fn forget_parts(&self, slot: &CounterSlot, parts: &[AppliedPart]) -> Result<(), Error> {
-        let slot = slot.clone();
-        let parts = parts.to_vec();
-        self.write("tally_forget", move |tx| {
-            let sql = "DELETE FROM tally_batch WHERE contest = ?1 AND generation = ?2 AND slot = ?3 AND batch = ?4";
-            let mut delete = tx.prepare_cached(sql)?;
-            parts.iter().try_for_each(|part| {
-                delete.execute(params![slot.contest, slot.generation, slot.slot, part.batch.as_bytes()]).map(drop)
-            })
+    async fn mark_filled(&self, set: &CounterSet, entries: u64) -> Result<(), Error> {
+        let set = set.clone();
+        let sql = "INSERT OR IGNORE INTO counter_filled SELECT ?1, ?2
+                   WHERE ?4 <= coalesce((SELECT value FROM counter WHERE contest = ?1 AND generation = ?2 AND field = ?3), 0)";
+        self.write("tally_filled", move |tx| {
+            let parameters = params![
+                set.contest,
+                set.generation,
+                VERSION_FIELD,
+                entries.cast_signed()
+            ];
+            tx.execute(sql, parameters).map(drop)
         })
         .await
     }
 
-    async fn delete_slot(&self, slot: &CounterSlot) -> Result<(), Error> {
-        let slot = slot.clone();
+    async fn read_version(&self, set: &CounterSet) -> Result<Option<u64>, Error> {
+        measure("tally_version", async {
+            Ok(self.database.read(|db| read_version(db, set))?)
+        })
+        .await
+    }
+
+    async fn read_page(
+        &self,
+        set: &CounterSet,
+        after: &CounterCursor,
+    ) -> Result<CounterPage, Error> {
+        let (set, after) = (set.clone(), after.clone());
+        let read = self.database.scan(move |db| read_page(db, &set, after));
+        measure("tally_counts", async { Ok(read.await?) }).await
+    }
+
+    async fn read_counter(&self, set: &CounterSet, counter: &str) -> Result<i64, Error> {
+        let sql = "SELECT coalesce(max(value), 0) FROM counter WHERE contest = ?1 AND generation = ?2 AND field = ?3";
+        let key = params![set.contest, set.generation, counter];
+        Ok(self
+            .database
+            .read(|db| db.query_row(sql, key, |row| row.get(0)))?)
+    }
+
+    async fn delete_set(&self, set: &CounterSet) -> Result<(), Error> {
+        let set = set.clone();
         self.write("tally_drop", move |tx| {
-            for table in ["tally", "tally_batch"] {
-                let sql = format!(
-                    "DELETE FROM {table} WHERE contest = ?1 AND generation = ?2 AND slot = ?3"
-                );
-                tx.execute(&sql, params![slot.contest, slot.generation, slot.slot])?;
+            for table in ["counter", "counter_range", "counter_filled"] {
+                let sql = format!("DELETE FROM {table} WHERE contest = ?1 AND generation = ?2");
+                tx.execute(&sql, params![set.contest, set.generation])?;
             }
             Ok(())
         })

@@ -1,85 +1,79 @@
 //! Contest counters, with implementations for Redis Cluster and the embedded database.
 //!
-//! Counters are a cache of the ledger. Each entry is applied once: its batch id and its counts are written together, to
-//! the same server, so that a fail-over loses both or neither. Lost entries are applied again from the ledger.
+//! Counters are a cache of the ledger. They know their entries by producer and number, and forget none. Numbers and
+//! counts are written together, so a fail-over loses both or neither, and lost entries can be applied again.
 
+mod copy;
 mod embedded;
 mod redis;
 
-use std::time::Duration;
+use std::collections::HashMap;
 
 use async_trait::async_trait;
-use contests::{LedgerEntry, standings::Counts};
-use jiff::Timestamp;
+use contests::{
+    EntryNumbers, LedgerEntry, ledger::combine_amounts, spelling::normalized, standings::Counts,
+};
 pub use state_base::Error;
-use uuid::Uuid;
 
-pub use self::{embedded::EmbeddedCounterStore, redis::RedisCounterStore};
+pub use self::{
+    copy::{CounterCopy, CounterCursor, CounterPage},
+    embedded::EmbeddedCounterStore,
+    redis::RedisCounterStore,
+};
 
-/// Result of applying a ledger entry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EntryOutcome {
-    /// The entry was applied.
-    Applied,
-    /// The entry was already applied. Contains the time since then.
-    AlreadyApplied(Duration),
-    /// The deadline had passed, so the entry was not applied.
-    TooLate,
-}
-
-/// Counters of a contest's slot in a generation.
+/// Counters of a round in one generation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct CounterSlot {
-    /// Name of the contest.
+pub struct CounterSet {
+    /// Log name of the round.
     pub contest: String,
     /// Generation of counters. Each rebuild creates the next.
     pub generation: u32,
-    /// Number of the slot.
-    pub slot: u16,
-}
-
-/// Identifies an applied part of an entry. Large entries are applied in several parts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct AppliedPart {
-    /// Batch of the entry.
-    pub batch: Uuid,
-    /// Number of the part, from 0.
-    pub part: u16,
 }
 
 /// Store of contest counters.
 #[async_trait]
 pub trait CounterStore: Send + Sync + 'static {
-    /// Applies each entry at most once and returns a result per entry. Applies no entry after `until`, by the store's
-    /// clock. So a batch id may be forgotten after that time: not even a process that was paused can apply the entry
-    /// again.
+    /// Applies those of a round's entries that the set lacks, in one step. Returns true for each of them.
     async fn apply_entries(
         &self,
-        generation: u32,
+        set: &CounterSet,
         entries: &[LedgerEntry],
-        until: Timestamp,
-    ) -> Result<Vec<EntryOutcome>, Error>;
+    ) -> Result<Vec<bool>, Error>;
 
-    /// Returns a slot's version: the number of entries that its counters contain. An entry that is applied in parts
-    /// counts after its last part.
-    async fn read_version(&self, slot: &CounterSlot) -> Result<u64, Error>;
+    /// Returns the entries that the set contains.
+    async fn read_numbers(&self, set: &CounterSet) -> Result<EntryNumbers, Error>;
 
-    /// Returns a slot's counters and totals.
-    async fn read_counts(&self, slot: &CounterSlot) -> Result<Counts, Error>;
+    /// Records that the set has been compared with the ledger, which had this many entries. Does nothing if the set has
+    /// fewer by now.
+    async fn mark_filled(&self, set: &CounterSet, entries: u64) -> Result<(), Error>;
 
-    /// Returns parts of entries that were applied before a time, oldest first.
-    async fn list_applied_parts(
+    /// Returns the number of entries in a set. `None` until it is [filled](Self::mark_filled), because a set that begins
+    /// after a loss has only the newest entries.
+    async fn read_version(&self, set: &CounterSet) -> Result<Option<u64>, Error>;
+
+    /// Returns some of the fields that a reader lacks, or that have changed since its last page.
+    async fn read_page(
         &self,
-        slot: &CounterSlot,
-        before: Timestamp,
-        limit: usize,
-    ) -> Result<Vec<AppliedPart>, Error>;
+        set: &CounterSet,
+        after: &CounterCursor,
+    ) -> Result<CounterPage, Error>;
 
-    /// Forgets that parts were applied. Their counts remain.
-    async fn forget_parts(&self, slot: &CounterSlot, parts: &[AppliedPart]) -> Result<(), Error>;
+    /// Returns a set's counters and totals.
+    async fn read_counts(&self, set: &CounterSet) -> Result<Counts, Error> {
+        let mut copy = CounterCopy::default();
+        copy.update(self, set).await.cloned()
+    }
 
-    /// Deletes a slot's counters and its list of applied parts.
-    async fn delete_slot(&self, slot: &CounterSlot) -> Result<(), Error>;
+    /// Returns one counter, or 0 if the set lacks it.
+    async fn read_counter(&self, set: &CounterSet, counter: &str) -> Result<i64, Error>;
+
+    /// Deletes a set.
+    async fn delete_set(&self, set: &CounterSet) -> Result<(), Error>;
+
+    /// Deletes the counters of formats up to 7, unless opening the store has done that.
+    async fn delete_old_formats(&self) -> Result<(), Error> {
+        Ok(())
+    }
 
     /// Returns an identifier of the store's servers and their starts. If it changes, acknowledged writes may have been
     /// lost.
@@ -118,38 +112,30 @@ fn list_totals(entry: &LedgerEntry) -> [i64; 6] {
     sums.map(|sum| i64::try_from(sum).unwrap_or(i64::MAX))
 }
 
-/// Returns all fields that an entry increases, the version last: if the entry is applied in parts, readers see a new
-/// version only after the last part, and then read again.
-fn list_increments(entry: &LedgerEntry) -> impl Iterator<Item = (String, i64)> + '_ {
-    let totals = TOTAL_FIELDS
-        .into_iter()
-        .zip(list_totals(entry))
-        .filter(|(name, sum)| *name == VERSION_FIELD || *sum != 0);
-    let totals = totals.map(|(name, sum)| (name.to_owned(), sum)).rev();
-    entry
-        .increments
-        .iter()
-        .map(|increment| (increment.counter_name(), increment.amount))
-        .chain(totals)
-}
+/// Returns what entries add to each field together.
+fn merge_increments<'a>(entries: impl Iterator<Item = &'a LedgerEntry>) -> HashMap<String, i64> {
+    let mut fields = HashMap::<String, i64>::new();
+    let mut totals = [0_i64; 6];
+    let mut name = String::new();
 
-fn collect_counts(fields: impl Iterator<Item = (String, i64)>) -> Counts {
-    let mut counts = Counts::default();
-    for (field, value) in fields {
-        let Some(total) = TOTAL_FIELDS.iter().position(|name| *name == field) else {
-            counts.counters.insert(field, value);
-            continue;
-        };
-        let sum = u64::try_from(value).unwrap_or(0);
-        let totals = &mut counts.totals;
-        match total {
-            0 => totals.batches = sum,
-            1 => totals.counted = sum,
-            2 => totals.duplicate = sum,
-            3 => totals.conflicting = sum,
-            4 => totals.over_limit = sum,
-            _ => totals.dead = sum,
+    for entry in entries {
+        for (total, amount) in totals.iter_mut().zip(list_totals(entry)) {
+            *total = total.saturating_add(amount);
+        }
+        for increment in &entry.increments {
+            increment.write_counter_name(&mut name);
+            // Older entries may spell one key in several ways.
+            let name = normalized(&name);
+            match fields.get_mut(&*name) {
+                Some(sum) => *sum = combine_amounts(&name, *sum, increment.amount),
+                None => drop(fields.insert(name.into_owned(), increment.amount)),
+            }
         }
     }
-    counts
+
+    for (name, total) in TOTAL_FIELDS.into_iter().zip(totals) {
+        // Even 0, so that it replaces what a reader has from before a loss.
+        fields.insert(name.to_owned(), total);
+    }
+    fields
 }

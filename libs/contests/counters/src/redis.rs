@@ -1,85 +1,168 @@
 //! Contest counters in Redis Cluster or on a single Redis server.
 //!
-//! A slot is a hash of counters and a sorted set of applied parts with their times. Both are in the same Redis slot,
-//! and a single script changes both.
+//! A set is one hash. Besides counters and totals, it has a field per producer with the ranges of its applied numbers.
+//!
+//! A large set also keeps its last writes, so that readers need not read all of it. Each write has a random name, and
+//! the field `@>NAME` has the name of the next one and what that one has written. `@head` and `@tail` name the last and
+//! the first write. After a fail-over, a reader's last write may be unknown, and it reads all fields again.
 
-mod grouping;
-
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
 use async_trait::async_trait;
-use contests::{LedgerEntry, standings::Counts};
-use futures::future::{BoxFuture, try_join_all};
-use jiff::Timestamp;
+use contests::{EntryNumbers, LedgerEntry};
+use futures::future::BoxFuture;
 use redis::cmd;
 use redis_client::{Client, Script};
 use state_base::{ConnectError, Error, measure, read_incarnation};
 use uuid::Uuid;
 
-use self::grouping::{EntryGroup, GroupedEntry};
 use crate::{
-    AppliedPart, CounterSlot, CounterStore, EntryOutcome, VERSION_FIELD, collect_counts,
-    list_increments,
+    CounterCursor, CounterPage, CounterSet, CounterStore, VERSION_FIELD, merge_increments,
 };
 
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(5);
-/// Limit of a script's arguments. More would block the server for long, and Lua's stack holds only some thousands.
-const MAX_ARGUMENTS: usize = 1_000;
-/// Maximum number of fields in a part of an entry. Each field takes two arguments; the others are the deadline, the
-/// number of parts, and one part.
-const MAX_FIELDS: usize = (MAX_ARGUMENTS - 3) / 2;
+/// Begins the names of all fields that are neither counters nor totals. No name of a tally begins with it.
+const OWN_PREFIX: &str = "@";
+/// Field that exists once a set is filled.
+const FILLED_FIELD: &str = "@filled";
+/// Keys of formats up to 7.
+const OLD_KEYS: &str = "{c:*}:g*:[nb]";
 
-/// Applies entries of a slot, or one part of a large entry. If any of them was already applied, applies none.
+/// Applies entries. If the set contains any of them, applies none, and returns the positions of those, from 1.
 ///
-/// Keys: counters, applied parts. Arguments: deadline in milliseconds, number of parts, the parts, then alternating
-/// fields and amounts. Returns one of:
+/// Arguments: the number of entries, the producer and number of each, then alternating fields and amounts, and a name
+/// for the write. The field `@PRODUCER` is a JSON list with the first and last number of each range, and `@producers` names all producers.
 ///
-/// - 0: applied.
-/// - 1, and for each part the milliseconds since it was applied, or -1 if it was not.
-/// - 2: the deadline has passed.
-///
-/// Redis does not undo a failed script, so this script checks first and writes at the end, in few commands, because
-/// each command is replicated. Counters stop at 2^53, the limit of exact numbers in Lua. Those with
+/// Redis does not undo a failed script, so this script checks first and writes at the end. Lua's stack holds only some
+/// thousand arguments. Counters stop at 2^53, the limit of exact numbers in Lua. Those with
 /// [`MAXIMUM_PREFIX`](contests::ledger::MAXIMUM_PREFIX) keep their highest amount.
+///
+/// `@size` is the number of counters. From 256 on, the last writes are kept: 64 KiB and 8 bytes per counter. Beyond that,
+/// reading the whole set costs a reader only a few times as much.
 static APPLY_ENTRIES: Script = Script::new(
     "
-local time = redis.call('TIME')
-local now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
-local count = tonumber(ARGV[2])
-local since, known = {1}, false
+local function add(list, number)
+  local at = #list - 1
+  while at > 0 and list[at] > number do at = at - 2 end
+  if at > 0 and number <= list[at + 1] then return false end
+  local follows, precedes = at > 0 and list[at + 1] == number - 1, list[at + 2] == number + 1
+  if follows and precedes then table.remove(list, at + 1) table.remove(list, at + 1)
+  elseif follows then list[at + 1] = number
+  elseif precedes then list[at + 2] = number
+  else table.insert(list, at + 2, number) table.insert(list, at + 2, number) end
+  return true
+end
+
+local key, count, write = KEYS[1], tonumber(ARGV[1]), table.remove(ARGV)
+local ranges, known, newcomers = {}, {}, ''
 for i = 1, count do
-  local at = redis.call('ZSCORE', KEYS[2], ARGV[2 + i])
-  since[i + 1] = at and math.max(0, now - tonumber(at)) or -1
-  known = known or at
+  local producer = ARGV[2 * i]
+  if not ranges[producer] then
+    local stored = redis.call('HGET', key, '@' .. producer)
+    ranges[producer] = stored and cjson.decode(stored) or {}
+    if not stored then newcomers = newcomers .. producer .. ' ' end
+  end
+  if not add(ranges[producer], tonumber(ARGV[2 * i + 1])) then known[#known + 1] = i end
 end
-if known then return since end
-if now > tonumber(ARGV[1]) then return {2} end
-local kind = redis.call('TYPE', KEYS[1]).ok
-if kind ~= 'hash' and kind ~= 'none' then return redis.error_reply('the key of counters holds a ' .. kind) end
-if #ARGV > 1000 or (#ARGV - count) % 2 ~= 0 then return redis.error_reply('wrong number of arguments') end
-local names, sums, members = {}, {}, {}
-for i = count + 3, #ARGV, 2 do names[#names + 1] = ARGV[i] end
-local there = redis.call('HMGET', KEYS[1], unpack(names))
-for i, name in ipairs(names) do
-  local amount, value = tonumber(ARGV[count + 2 + 2 * i]), tonumber(there[i] or '0')
-  if not amount or not value then return redis.error_reply('the counter or the amount is not a number') end
-  local sum = math.max(-2 ^ 53, math.min(2 ^ 53, value + amount))
-  if string.sub(name, 1, 1) == '^' then sum = there[i] and math.max(value, amount) or amount end
-  sums[2 * i - 1], sums[2 * i] = name, string.format('%.0f', sum)
+if #known > 0 then return known end
+
+local size, head, tail, kept = unpack(redis.call('HMGET', key, '@size', '@head', '@tail', '@kept'))
+size, tail, kept = tonumber(size or 0), tail or write, tonumber(kept or 0)
+
+local writes = {}
+local function set(name, value) writes[#writes + 1] = name writes[#writes + 1] = value end
+for first = 2 * count + 2, #ARGV, 1000 do
+  local names = {}
+  for i = first, math.min(first + 999, #ARGV), 2 do names[#names + 1] = ARGV[i] end
+  local there = redis.call('HMGET', key, unpack(names))
+  for i, name in ipairs(names) do
+    local text = ARGV[first + 2 * i - 1]
+    local amount, value = tonumber(text), tonumber(there[i] or '0')
+    if not amount or not value then return redis.error_reply('the counter or the amount is not a number') end
+    local sum = math.max(-2 ^ 53, math.min(2 ^ 53, value + amount))
+    if string.byte(name) == 94 then sum = there[i] and math.max(value, amount) or amount end
+    if not there[i] and string.byte(name) ~= 31 then size = size + 1 end
+    set(name, sum == amount and text or string.format('%d', sum))
+  end
 end
-for i = 1, count do members[2 * i - 1], members[2 * i] = string.format('%.0f', now), ARGV[2 + i] end
-redis.call('HSET', KEYS[1], unpack(sums))
-redis.call('ZADD', KEYS[2], unpack(members))
-return {0}
+
+local expired = {}
+if head then
+  local link = write .. cjson.encode(writes)
+  set('@>' .. head, link)
+  kept = kept + #link
+  while kept > 65536 + 8 * size and tail ~= head do
+    expired[#expired + 1] = '@>' .. tail
+    link = redis.call('HGET', key, '@>' .. tail)
+    kept, tail = kept - #link, string.sub(link, 1, #write)
+  end
+end
+if size >= 256 then set('@head', write) set('@tail', tail) set('@kept', kept) end
+set('@size', size)
+for producer, list in pairs(ranges) do set('@' .. producer, cjson.encode(list)) end
+if newcomers ~= '' then set('@producers', (redis.call('HGET', key, '@producers') or '') .. newcomers) end
+
+for first = 1, #writes, 1000 do
+  redis.call('HSET', key, unpack(writes, first, math.min(first + 999, #writes)))
+end
+for _, name in ipairs(expired) do redis.call('HDEL', key, name) end
+return {}
 ",
 );
 
-/// Outcome of the entry at a position of the input.
-#[derive(Clone, Copy)]
-struct PositionedOutcome {
-    position: usize,
-    outcome: EntryOutcome,
-}
+/// Returns the writes after a reader's last one, up to about 1 MB. If these are all, it also continues the reader's scan.
+///
+/// Arguments: the name of that write, and the cursor of the scan, which is empty after its end. Returns whether the page
+/// is the first and the last, both arguments for the next page, `@size`, the writes as JSON, and the scanned fields.
+static READ_PAGE: Script = Script::new(
+    "
+local key, write, scan = KEYS[1], ARGV[1], ARGV[2]
+local head, size = unpack(redis.call('HMGET', key, '@head', '@size'))
+if not head then return {1, 1, '', '', false, {}, redis.call('HGETALL', key)} end
+if write ~= head and redis.call('HEXISTS', key, '@>' .. write) == 0 then write, scan = head, '0' end
+
+local changes, bytes, fields = {}, 0, {}
+while write ~= head and bytes < 1000000 do
+  local link = redis.call('HGET', key, '@>' .. write)
+  write, changes[#changes + 1], bytes = string.sub(link, 1, #head), string.sub(link, #head + 1), bytes + #link
+end
+if write == head and scan ~= '' then
+  scan, fields = unpack(redis.call('HSCAN', key, scan, 'MATCH', '[^@]*', 'COUNT', 5000))
+  if scan == '0' then scan = '' end
+end
+return {0, write == head and scan == '' and 1 or 0, write, scan, size, changes, fields}
+",
+);
+
+type PageReply = (
+    bool,
+    bool,
+    String,
+    String,
+    Option<usize>,
+    Vec<String>,
+    Vec<String>,
+);
+
+/// Returns each producer with its ranges.
+static READ_NUMBERS: Script = Script::new(
+    "
+local found = {}
+for producer in string.gmatch(redis.call('HGET', KEYS[1], '@producers') or '', '%S+') do
+  found[#found + 1] = {producer, cjson.decode(redis.call('HGET', KEYS[1], '@' .. producer))}
+end
+return found
+",
+);
+
+/// Sets a field if another one has reached a number. Arguments: the other field, the number, the field.
+static SET_IF_REACHED: Script = Script::new(
+    "
+if tonumber(redis.call('HGET', KEYS[1], ARGV[1]) or '0') >= tonumber(ARGV[2]) then
+  redis.call('HSET', KEYS[1], ARGV[3], 1)
+end
+",
+);
 
 /// Contest counters in Redis.
 pub struct RedisCounterStore {
@@ -116,244 +199,179 @@ impl RedisCounterStore {
         })
     }
 
-    /// Applies a group in a single call. If some entries were already applied, applies the others singly. A group
-    /// without parts is one large entry, which takes several calls.
-    async fn apply_group(
+    /// Applies entries together, unless the set contains some. Returns the positions of those, from 1.
+    async fn try_to_apply(
         &self,
-        generation: u32,
-        group: EntryGroup<'_>,
-        until: i64,
-    ) -> Result<Vec<PositionedOutcome>, Error> {
-        let answers = if group.parts.is_empty() {
-            vec![None; group.entries.len()]
-        } else {
-            let fields: Vec<_> = group.fields.into_iter().collect();
-            self.call_script(
-                &counter_slot(generation, group.entries[0].entry),
-                &group.parts,
-                &fields,
-                until,
-            )
-            .await?
-        };
-        let apply = group.entries.iter().zip(answers).map(
-            |(&GroupedEntry { position, entry }, answer)| async move {
-                let outcome = match answer {
-                    Some(outcome) => outcome,
-                    None => self.apply_entry(generation, entry, until).await?,
-                };
-                Ok::<_, Error>(PositionedOutcome { position, outcome })
-            },
-        );
-        try_join_all(apply).await
-    }
-
-    async fn apply_entry(
-        &self,
-        generation: u32,
-        entry: &LedgerEntry,
-        until: i64,
-    ) -> Result<EntryOutcome, Error> {
-        let slot = counter_slot(generation, entry);
-        let all: Vec<_> = list_increments(entry).collect();
-        let mut result = EntryOutcome::AlreadyApplied(Duration::MAX);
-        // The version grows with the last part. If a part fails, the caller applies the entry again later.
-        for (number, fields) in all.chunks(MAX_FIELDS).enumerate() {
-            let part = AppliedPart {
-                batch: entry.batch,
-                part: u16::try_from(number).unwrap_or(u16::MAX),
-            };
-            let applied = self.call_script(&slot, &[part], fields, until).await?[0];
-            // Never `None`, because the call has no other part.
-            let applied = applied.unwrap_or(EntryOutcome::TooLate);
-            result = match (result, applied) {
-                (_, EntryOutcome::TooLate) => return Ok(EntryOutcome::TooLate),
-                (EntryOutcome::AlreadyApplied(since), EntryOutcome::AlreadyApplied(other)) => {
-                    EntryOutcome::AlreadyApplied(since.min(other))
-                }
-                _ => EntryOutcome::Applied,
-            };
+        set: &CounterSet,
+        entries: &[&LedgerEntry],
+    ) -> Result<Vec<usize>, Error> {
+        let mut arguments = vec![entries.len().to_string()];
+        for entry in entries {
+            arguments.extend([
+                entry.producer.simple().to_string(),
+                entry.number.to_string(),
+            ]);
         }
-        Ok(result)
-    }
+        for (field, amount) in merge_increments(entries.iter().copied()) {
+            arguments.extend([field, amount.to_string()]);
+        }
+        arguments.push(Uuid::now_v7().simple().to_string());
 
-    /// Calls the script and returns the result per part. `None`: not applied, because another part already was.
-    async fn call_script(
-        &self,
-        slot: &CounterSlot,
-        parts: &[AppliedPart],
-        fields: &[(String, i64)],
-        until: i64,
-    ) -> Result<Vec<Option<EntryOutcome>>, Error> {
-        let mut arguments: Vec<Vec<u8>> = Vec::with_capacity(2 + parts.len() + 2 * fields.len());
-        arguments.extend([
-            until.to_string().into_bytes(),
-            parts.len().to_string().into_bytes(),
-        ]);
-        arguments.extend(parts.iter().copied().map(encode_part));
-        arguments.extend(
-            fields
-                .iter()
-                .flat_map(|(name, amount)| [name.clone().into(), amount.to_string().into()]),
-        );
-        let answer: Vec<i64> = APPLY_ENTRIES
-            .run(
-                &self.client,
-                &[counters_key(slot), parts_key(slot)],
-                &arguments,
-            )
-            .await?;
-        Ok(match answer.as_slice() {
-            [0] => vec![Some(EntryOutcome::Applied); parts.len()],
-            [1, since @ ..] if since.len() == parts.len() => {
-                let already = |since: &i64| {
-                    u64::try_from(*since)
-                        .ok()
-                        .map(Duration::from_millis)
-                        .map(EntryOutcome::AlreadyApplied)
-                };
-                since.iter().map(already).collect()
-            }
-            [2] => vec![Some(EntryOutcome::TooLate); parts.len()],
-            _ => {
-                return Err(Error(
-                    "unexpected answer of the script that applies entries".to_owned(),
-                ));
-            }
-        })
+        let arguments = Vec::from_iter(arguments.into_iter().map(String::into_bytes));
+        Ok(APPLY_ENTRIES
+            .run(&self.client, &[name_key(set)], &arguments)
+            .await?)
     }
 }
 
-fn counter_slot(generation: u32, entry: &LedgerEntry) -> CounterSlot {
-    CounterSlot {
-        contest: entry.contest.clone(),
-        generation,
-        slot: entry.slot,
-    }
-}
-
-fn counters_key(slot: &CounterSlot) -> String {
-    format!(
-        "{{c:{}:{}}}:g{}:n",
-        slot.contest, slot.slot, slot.generation
-    )
-}
-
-fn parts_key(slot: &CounterSlot) -> String {
-    format!(
-        "{{c:{}:{}}}:g{}:b",
-        slot.contest, slot.slot, slot.generation
-    )
-}
-
-fn encode_part(part: AppliedPart) -> Vec<u8> {
-    let mut bytes = part.batch.as_bytes().to_vec();
-    bytes.extend_from_slice(&part.part.to_be_bytes());
-    bytes
-}
-
-fn decode_part(bytes: &[u8]) -> Option<AppliedPart> {
-    let (batch, part) = bytes.split_at_checked(16)?;
-    Some(AppliedPart {
-        batch: Uuid::from_slice(batch).ok()?,
-        part: u16::from_be_bytes(part.try_into().ok()?),
-    })
+fn name_key(set: &CounterSet) -> String {
+    format!("{{counts:{}}}:g{}", set.contest, set.generation)
 }
 
 #[async_trait]
 impl CounterStore for RedisCounterStore {
-    /// Applies all groups concurrently. Entries of the same slot share a script call, because many add to the same
-    /// counters. A large entry needs several calls.
     async fn apply_entries(
         &self,
-        generation: u32,
+        set: &CounterSet,
         entries: &[LedgerEntry],
-        until: Timestamp,
-    ) -> Result<Vec<EntryOutcome>, Error> {
-        let until = until.as_millisecond();
-        let groups = grouping::group_entries(entries).into_iter();
-        let applying = groups.map(|group| self.apply_group(generation, group, until));
-        let mut outcomes = self
-            .run_operation("tally_apply", try_join_all(applying))
-            .await?
-            .concat();
-        outcomes.sort_unstable_by_key(|outcome| outcome.position);
-        Ok(outcomes
-            .into_iter()
-            .map(|positioned| positioned.outcome)
-            .collect())
+    ) -> Result<Vec<bool>, Error> {
+        let apply = async {
+            let mut is_new = vec![true; entries.len()];
+            loop {
+                let new = Vec::from_iter((0..entries.len()).filter(|at| is_new[*at]));
+                if new.is_empty() {
+                    return Ok(is_new);
+                }
+
+                let selected = Vec::from_iter(new.iter().map(|at| &entries[*at]));
+                let known = self.try_to_apply(set, &selected).await?;
+                if known.is_empty() {
+                    return Ok(is_new);
+                }
+                for position in known {
+                    is_new[new[position - 1]] = false;
+                }
+            }
+        };
+        self.run_operation("tally_apply", apply).await
     }
 
-    async fn read_version(&self, slot: &CounterSlot) -> Result<u64, Error> {
-        let key = counters_key(slot);
+    async fn read_numbers(&self, set: &CounterSet) -> Result<EntryNumbers, Error> {
         let read = async {
-            let version: Option<u64> = self
-                .client
-                .run(&key, cmd("HGET").arg(&key).arg(VERSION_FIELD))
+            let found: Vec<(String, Vec<u64>)> = READ_NUMBERS
+                .run(&self.client, &[name_key(set)], &[])
                 .await?;
-            Ok(version.unwrap_or(0))
-        };
-        self.run_operation("tally_version", read).await
-    }
 
-    async fn read_counts(&self, slot: &CounterSlot) -> Result<Counts, Error> {
-        let key = counters_key(slot);
-        let read = async {
-            Ok(self
-                .client
-                .run::<HashMap<String, i64>>(&key, cmd("HGETALL").arg(&key))
-                .await?)
-        };
-        Ok(collect_counts(
-            self.run_operation("tally_counts", read).await?.into_iter(),
-        ))
-    }
-
-    async fn list_applied_parts(
-        &self,
-        slot: &CounterSlot,
-        before: Timestamp,
-        limit: usize,
-    ) -> Result<Vec<AppliedPart>, Error> {
-        let read = async {
-            let key = parts_key(slot);
-            let mut command = cmd("ZRANGEBYSCORE");
-            command
-                .arg(&key)
-                .arg("-inf")
-                .arg(before.as_millisecond())
-                .arg("LIMIT")
-                .arg(0)
-                .arg(limit);
-            let found: Vec<Vec<u8>> = self.client.run(&key, &command).await?;
-            Ok(found
-                .iter()
-                .filter_map(|bytes| decode_part(bytes))
-                .collect())
+            let mut numbers = EntryNumbers::default();
+            for (producer, ranges) in found {
+                let producer = producer
+                    .parse()
+                    .map_err(|_| Error("the counters name an invalid producer".to_owned()))?;
+                for [first, last] in ranges.as_chunks().0 {
+                    numbers.insert(producer, *first..=*last);
+                }
+            }
+            Ok(numbers)
         };
         self.run_operation("tally_remembered", read).await
     }
 
-    async fn forget_parts(&self, slot: &CounterSlot, parts: &[AppliedPart]) -> Result<(), Error> {
-        let forget = async {
-            let key = parts_key(slot);
-            for chunk in parts.chunks(500) {
-                let chunk: Vec<Vec<u8>> = chunk.iter().copied().map(encode_part).collect();
-                self.client
-                    .run::<()>(&key, cmd("ZREM").arg(&key).arg(chunk))
-                    .await?;
-            }
-            Ok(())
+    async fn mark_filled(&self, set: &CounterSet, entries: u64) -> Result<(), Error> {
+        let arguments = [VERSION_FIELD, &entries.to_string(), FILLED_FIELD].map(Vec::from);
+        let mark = async {
+            Ok(SET_IF_REACHED
+                .run(&self.client, &[name_key(set)], &arguments)
+                .await?)
         };
-        self.run_operation("tally_forget", forget).await
+        self.run_operation("tally_filled", mark).await
     }
 
-    async fn delete_slot(&self, slot: &CounterSlot) -> Result<(), Error> {
-        let keys = [counters_key(slot), parts_key(slot)];
+    async fn read_version(&self, set: &CounterSet) -> Result<Option<u64>, Error> {
+        let key = name_key(set);
+        let read = async {
+            let fields = [VERSION_FIELD, FILLED_FIELD];
+            let (version, filled): (Option<u64>, Option<u8>) = self
+                .client
+                .run(&key, cmd("HMGET").arg(&key).arg(&fields))
+                .await?;
+            Ok(filled.and(Some(version.unwrap_or(0))))
+        };
+        self.run_operation("tally_version", read).await
+    }
+
+    async fn read_page(
+        &self,
+        set: &CounterSet,
+        after: &CounterCursor,
+    ) -> Result<CounterPage, Error> {
+        let arguments = [&after.change, &after.field].map(|part| part.as_bytes().to_vec());
+        let read = async {
+            Ok(READ_PAGE
+                .run(&self.client, &[name_key(set)], &arguments)
+                .await?)
+        };
+        let (is_first, is_last, change, field, size, changes, scanned): PageReply =
+            self.run_operation("tally_counts", read).await?;
+
+        let invalid = || Error("a counter is not a number".to_owned());
+        let written = changes.iter().map(|json| serde_json::from_str(json).ok());
+        let mut fields = Vec::new();
+        for texts in written.chain([Some(scanned)]) {
+            let mut texts = texts.ok_or_else(invalid)?.into_iter();
+            while let Some((field, amount)) = texts.next().zip(texts.next()) {
+                if !field.starts_with(OWN_PREFIX) {
+                    fields.push((field, amount.parse().map_err(|_| invalid())?));
+                }
+            }
+        }
+
+        Ok(CounterPage {
+            is_first,
+            is_last,
+            fields,
+            size,
+            cursor: CounterCursor { change, field },
+        })
+    }
+
+    async fn read_counter(&self, set: &CounterSet, counter: &str) -> Result<i64, Error> {
+        let key = name_key(set);
+        let read = async {
+            Ok(self
+                .client
+                .run(&key, cmd("HGET").arg(&key).arg(counter))
+                .await?)
+        };
+        let amount: Option<i64> = self.run_operation("tally_counts", read).await?;
+        Ok(amount.unwrap_or(0))
+    }
+
+    async fn delete_set(&self, set: &CounterSet) -> Result<(), Error> {
+        let key = name_key(set);
         self.run_operation("tally_drop", async {
-            Ok(self.client.run(&keys[0], cmd("UNLINK").arg(&keys)).await?)
+            Ok(self.client.run(&key, cmd("UNLINK").arg(&key)).await?)
         })
         .await
+    }
+
+    async fn delete_old_formats(&self) -> Result<(), Error> {
+        for master in self.client.list_masters().await? {
+            let mut cursor = 0_u64;
+            loop {
+                let mut scan = cmd("SCAN");
+                scan.arg(cursor).arg(&["MATCH", OLD_KEYS, "COUNT", "1000"]);
+                let (next, keys): (u64, Vec<String>) = self.client.run_on(&master, &scan).await?;
+                for key in keys {
+                    self.client.run::<()>(&key, cmd("UNLINK").arg(&key)).await?;
+                }
+
+                cursor = next;
+                if cursor == 0 {
+                    break;
+                }
+            }
+        }
+        Ok(())
     }
 
     async fn read_incarnation(&self) -> Result<String, Error> {

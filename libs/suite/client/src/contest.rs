@@ -369,6 +369,26 @@ impl Client {
             .await
     }
 
+    /// Returns the rows of a tally that follow those of these standings, as many as the server sends at once. `None` if
+    /// there are no more.
+    pub async fn read_later_rows(
+        &self,
+        last: &Standings,
+        tally: &str,
+    ) -> Result<Option<Standings>, Error> {
+        let Some(ranking) = last.tallies.get(tally) else {
+            return Ok(None);
+        };
+        if ranking.count_later_rows() == 0 {
+            return Ok(None);
+        }
+
+        let offset = (ranking.offset + ranking.rows.len()).to_string();
+        let round = last.round.to_string();
+        let query = [("tally", tally), ("offset", &offset), ("round", &round)];
+        self.standings(&last.contest, &query).await.map(Some)
+    }
+
     /// Returns the standings and how they changed over time. `query` is that of [`Client::standings`].
     pub async fn standings_with_history(
         &self,
@@ -413,17 +433,17 @@ impl Client {
             .await
     }
 
-    /// Accepts that this number of ballots of a round is lost. Returns the audit after that.
+    /// Accepts that ballots of a round are lost, or have no row. Returns the audit after that.
     pub async fn accept_loss(
         &self,
         contest: &str,
         round: Option<Round>,
-        lost: u64,
+        command: &LossCommand,
     ) -> Result<Audit, Error> {
         let round = round.map(|round| round.to_string());
         let query = Vec::from_iter(round.as_deref().map(|round| ("round", round)));
         let url = self.build_url(&["contests", contest, "loss"], &query)?;
-        self.request_json(Method::PUT, url, |r| r.json(&LossCommand { lost }))
+        self.request_json(Method::PUT, url, |r| r.json(command))
             .await
     }
 

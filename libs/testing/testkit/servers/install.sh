@@ -2,10 +2,10 @@
 # Installs the servers and tools that tests start: brokers and stores by apt (as root, never by sudo), the versions of
 # the manifests next to these, MongoDB and Kubernetes from conda-forge, kwok and an S3 server built from Go modules, Python
 # tools by pip, and axe-core by npm. With TESTKIT_KUBERNETES=1.35.4, that version is built from its Go module, which takes a quarter of an
-# hour. Everything is cached by version, so that a second run is quick. Options: `--scaling` adds the servers of the
-# scaling scenarios, and `--adapter` the adapter of Prometheus; `--stack` installs only the servers of `make stack`, which
-# needs no root, and prints a folder for PATH; `--vet` only lints our Go code; `--kubernetes-folder` only prints the
-# folder of its programs.
+# hour. Everything is cached by version, so that a second run is quick. Options: `--short` leaves out what only the long
+# tests and `make e2e` need; `--scaling` adds the servers of the scaling scenarios, and `--adapter` the adapter of
+# Prometheus; `--stack` installs only the servers of `make stack`, which needs no root, and prints a folder for PATH;
+# `--vet` only lints our Go code; `--kubernetes-folder` only prints the folder of its programs.
 # Exits with 3 if something is missing that the script may not install, and lists it.
 set -euo pipefail
 [[ ${1:-} != -h && ${1:-} != --help ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0; }
@@ -46,7 +46,8 @@ create_environment() {
 # --- Debian packages: program=package ---------------------------------------------------------
 programs=(rabbitmq-server=rabbitmq-server epmd=erlang-base redis-server=redis-server redis-cli=redis-tools
   openssl=openssl chromium=chromium curl=curl jq=jq wrk=wrk git=git cc=gcc make=make ip=iproute2 nft=nftables
-  iptables=iptables ipset=ipset /usr/bin/python3=python3 prometheus=prometheus bwa=bwa samtools=samtools)
+  iptables=iptables ipset=ipset /usr/bin/python3=python3 prometheus=prometheus bwa=bwa samtools=samtools
+  faketime=faketime)
 [[ ${1:-} != --scaling ]] || programs+=(prometheus-node-exporter=prometheus-node-exporter)
 
 packages_missing() {
@@ -448,15 +449,17 @@ install_valkey
 install_mongodb
 install_node
 install_kubernetes
-install_network_policies
 install_kwok
 install_s3
-install_python schemathesis schemathesis $schemathesis
 install_sample_libraries
 install_uv
-install_notebook
 install_nodejs
 install_axe_core
+if [[ ${1:-} != --short ]]; then
+  install_network_policies
+  install_python schemathesis schemathesis $schemathesis
+  install_notebook
+fi
 [[ ${1:-} != --scaling && ${1:-} != --adapter ]] || install_adapter
 [[ ${1:-} != --scaling ]] || install_stack_packages
 [[ ${1:-} != --scaling ]] || install_module kube-state-metrics k8s.io/kube-state-metrics/v2

@@ -39,21 +39,65 @@ impl RedisCluster {
     /// # Panics
     /// If the cluster does not start.
     pub async fn start() -> Option<Self> {
+        Self::start_with_variables(&[]).await
+    }
+
+    /// Starts a cluster whose clock is ahead by some seconds, or behind. Needs `faketime`.
+    ///
+    /// # Panics
+    /// If the cluster does not start, or its clock is not off.
+    pub async fn start_with_clock_offset(seconds: i64) -> Option<Self> {
+        let [faketime] = programs::find_programs(["faketime"])?;
+        let offset = format!("{seconds:+}");
+        let library = Command::new(faketime)
+            .args(["-f", &offset, "printenv", "LD_PRELOAD"])
+            .output();
+        let library = library
+            .expect("faketime was found and is executable")
+            .stdout;
+
+        // jemalloc reads the clock while libfaketime allocates, so the allocator of libc takes its place.
+        let preload = format!("{} libc.so.6", String::from_utf8_lossy(&library).trim());
+        let variables = [
+            ("LD_PRELOAD", preload.as_str()),
+            ("FAKETIME", &offset),
+            ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+        ];
+        let cluster = Self::start_with_variables(&variables).await?;
+
+        let time = cluster
+            .ask_any_node(&["TIME"])
+            .await
+            .expect("a node responds");
+        let shown = find_number(&time, "").expect("the time begins with seconds");
+        let now = std::time::UNIX_EPOCH
+            .elapsed()
+            .expect("after 1970")
+            .as_secs();
+        let expected = now.saturating_add_signed(seconds);
+        assert!(
+            shown.abs_diff(expected) < 60,
+            "Redis shows {shown} at {now}"
+        );
+        Some(cluster)
+    }
+
+    async fn start_with_variables(variables: &[(&str, &str)]) -> Option<Self> {
         let redis = ["redis-server", "redis-cli"];
         let [server, client] = programs::find_programs(if programs::uses_newer_servers() {
             ["valkey-server", "valkey-cli"]
         } else {
             redis
         })?;
-        Some(Self::run(&server, &client).await)
+        Some(Self::run(&server, &client, variables).await)
     }
 
-    async fn run(server: &Path, client: &Path) -> Self {
+    async fn run(server: &Path, client: &Path, variables: &[(&str, &str)]) -> Self {
         let folder = Folder::for_server("redis");
         let ports: Vec<u16> = (0..NODE_COUNT).map(|_| free_port()).collect();
         let processes = ports
             .iter()
-            .map(|port| start_node(server, *port, folder.path()))
+            .map(|port| start_node(server, *port, folder.path(), variables))
             .collect();
         let cluster = Self {
             ports,
@@ -289,7 +333,7 @@ async fn shared_once() -> Option<RedisCluster> {
     })
 }
 
-fn start_node(server: &Path, port: u16, folder: &Path) -> Process {
+fn start_node(server: &Path, port: u16, folder: &Path, variables: &[(&str, &str)]) -> Process {
     let folder = folder.join(port.to_string());
     std::fs::create_dir_all(&folder).expect("a folder of our own is writable");
     let port_text = port.to_string();
@@ -316,6 +360,7 @@ fn start_node(server: &Path, port: u16, folder: &Path) -> Process {
         "--maxmemory-policy",
         "noeviction",
     ]);
+    command.envs(variables.iter().copied());
     command.args(["--save", "", "--appendonly", "no"]);
     Process::start(format!("redis {port}"), command, &folder.join("log"))
 }

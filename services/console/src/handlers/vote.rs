@@ -120,6 +120,8 @@ async fn find_outcome(
         Some("counted") => BallotState::Counted,
         Some("replaced") => BallotState::Replaced,
         Some("struck") => BallotState::Struck,
+        // That is an earlier attempt, because this one was accepted.
+        Some("late") => BallotState::Waiting,
         Some(_) => BallotState::OverLimit,
         None if definition.retention.is_some_and(|kept| age >= kept) => BallotState::NotShown,
         None => BallotState::Waiting,

@@ -105,6 +105,7 @@ fn render_totals(audit: &Audit, waiting: Option<u64>) -> Html {
             div { dt { "In flight" } dd { (format_interval(audit.in_flight, waiting)) } }
             div { dt { "Lost" } dd { @if audit.lost > 0 { strong.bad { (format_number(audit.lost)) } } @else { "0" } } }
             div { dt { "Abandoned" } dd { (format_number(audit.abandoned)) } }
+            @if audit.late > 0 { div { dt { "Late" } dd { (format_number(audit.late)) } } }
         }
         p.hint {
             "Always: received " (format_number(audit.received)) " = counted " (format_number(totals.counted)) " + duplicate "

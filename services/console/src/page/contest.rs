@@ -117,6 +117,7 @@ pub fn contest_live(page: &ContestPage) -> Html {
             (section_links(&standings.contest, standings.state, Section::Standings))
         }
         (render_loss(&standings.contest, standings.lost, standings.loss_accepted))
+        (super::standings::render_cut(standings))
         (render_dashboard(page))
     }
 }

@@ -45,6 +45,18 @@ pub(super) fn render_loss(contest: &str, lost: u64, is_accepted: bool) -> Html {
     }
 }
 
+/// Renders the notice that tallies lack rows, unless an organizer has accepted that.
+pub(super) fn render_cut(standings: &contests::Standings) -> Html {
+    html! {
+        @if !standings.cut.is_empty() {
+            p #cut .reason.bad role="alert" data-key="cut" {
+                "Rows are missing in " (standings.cut.join(", ")) ", so the standings cannot become final. To count them, raise "
+                code { "max_keys" } ". To go on without them, run " code { "marea contest accept-loss " (standings.contest) } "."
+            }
+        }
+    }
+}
+
 /// Returns the label of a row with this key.
 pub(super) fn row_label(key: &[String]) -> String {
     if key.is_empty() {

@@ -1,19 +1,15 @@
 //! A contest whose definition is in force, whether it is open or not: one revision of the definition, with its lanes.
 
-use std::{
-    collections::HashSet,
-    net::IpAddr,
-    sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering},
-    },
-};
+use std::{collections::HashSet, net::IpAddr, sync::Arc};
 
 use arc_swap::ArcSwap;
 use audience::{Identity, Signer};
 use bootstrap::state_log::{LoggedContest, LoggedRequest};
 use contest_records::RecordsVersion;
-use contests::{Definition, Edition, NumberedGate, Round, batch::BatchHeader, gate::ContestState};
+use contests::{
+    ContestRevision, Definition, Edition, NumberedGate, Round, batch::BatchHeader,
+    definition::LaneDefinition, gate::ContestState,
+};
 use jiff::Timestamp;
 use messaging::topology;
 use parking_lot::Mutex;
@@ -23,7 +19,7 @@ use uuid::Uuid;
 
 use super::{ActiveContests, OwnedDefinition};
 use crate::{
-    group_commit::{BatchNumbers, Lane},
+    group_commit::{BatchNumbers, GateLease, Lane},
     voters::{RateLimit, find_voter_limit},
 };
 
@@ -37,8 +33,14 @@ pub struct ActiveContest {
     pub edition: Edition,
     /// Codes that have voted in this round through this process's form.
     pub(crate) spent_codes: Arc<Mutex<HashSet<Identity>>>,
-    /// One for each [`LaneDefinition`](contests::definition::LaneDefinition) of the definition, in the same order.
+    /// One for each [`LaneDefinition`] of the definition, in the same order.
     pub lanes: Vec<Arc<Lane>>,
+    /// Lane for the organizer's rulings.
+    pub ruling_lane: Arc<Lane>,
+    /// Not renewed once the contest is closed, or its successor may be.
+    pub(super) lease: Arc<GateLease>,
+    /// Latest revision that is known to have the same schedule.
+    pub(super) same_schedule_in: Mutex<ContestRevision>,
     /// Tenant that created the contest through the API; `None` for a file.
     pub owner: Option<TenantName>,
     /// Signs and checks devices and codes.
@@ -50,10 +52,8 @@ pub struct ActiveContest {
     /// Limit for the ballots of one device or code.
     pub(crate) voter_limit: RateLimit<String>,
     /// Numbers of its round's batches.
-    pub(super) batch_numbers: Arc<BatchNumbers>,
+    pub(crate) batch_numbers: Arc<BatchNumbers>,
     gate: ArcSwap<KnownGate>,
-    /// Milliseconds since 1970, see [`ActiveContest::gate_read_at`].
-    gate_read_at: AtomicI64,
     /// Version of the records at the last complete read of the gate.
     pub(super) gate_version: Mutex<RecordsVersion>,
     /// Cancelled by [`ActiveContest::end_lanes`].
@@ -104,7 +104,8 @@ impl ActiveContest {
             .unwrap_or_default();
 
         let lanes_ended = CancellationToken::new();
-        let lanes = definition.lanes.iter().map(|lane| {
+        let lease = Arc::new(GateLease::new(read_at));
+        let create_lane = |lane: &LaneDefinition, lease| {
             let group = topology::find_group(&lane.group).expect("`check_settings` has found it");
             let header = batch_header(&definition, &log_name, lane.words.clone());
             Lane::new(
@@ -114,9 +115,15 @@ impl ActiveContest {
                 group,
                 header,
                 &lanes_ended,
+                lease,
             )
-        });
-        let lanes = lanes.collect();
+        };
+        let lanes = definition
+            .lanes
+            .iter()
+            .map(|lane| create_lane(lane, Some(lease.clone())))
+            .collect();
+        let ruling_lane = create_lane(&definition.lanes[0], None);
 
         let gate = ArcSwap::from_pointee(KnownGate::new(gate, &definition, Timestamp::now()));
         let signer = Signer::new(
@@ -125,14 +132,16 @@ impl ActiveContest {
         );
         let [ballot_limit, identity_limit] = [definition.address_limit(); 2].map(RateLimit::new);
         let voter_limit = RateLimit::new(find_voter_limit(&definition));
-        let gate_read_at = read_at.as_millisecond().into();
 
         Self {
+            same_schedule_in: Mutex::new(definition.revision()),
             definition,
             round,
             edition,
             spent_codes,
             lanes,
+            ruling_lane,
+            lease,
             owner,
             signer,
             ballot_limit,
@@ -140,7 +149,6 @@ impl ActiveContest {
             voter_limit,
             batch_numbers: batch_numbers.clone(),
             gate,
-            gate_read_at,
             gate_version: Mutex::default(),
             lanes_ended,
         }
@@ -152,7 +160,7 @@ impl ActiveContest {
             .name_log(&self.edition.qualify(&self.definition.name))
     }
 
-    /// Returns the text by which cookies tell its round from all others at its address.
+    /// Returns the label of its round in cookies. No other round at its address has the same one.
     pub fn label_round(&self) -> String {
         self.edition.qualify(&self.round.to_string())
     }
@@ -223,17 +231,6 @@ impl ActiveContest {
         self.gate.load().numbered.clone()
     }
 
-    /// Returns when the last successful read of the gate began. Commands stored before then are known here.
-    pub fn gate_read_at(&self) -> Timestamp {
-        Timestamp::from_millisecond(self.gate_read_at.load(Ordering::Relaxed)).unwrap_or_default()
-    }
-
-    /// Records a successful read of the gate that began at this time.
-    pub fn note_gate_read(&self, began: Timestamp) {
-        self.gate_read_at
-            .store(began.as_millisecond(), Ordering::Relaxed);
-    }
-
     /// Ends the lanes once they are empty, because the contest was removed, or has a new revision or round.
     pub fn end_lanes(&self) {
         self.lanes_ended.cancel();
@@ -248,7 +245,6 @@ fn batch_header(definition: &Definition, log_name: &str, words: Vec<String>) -> 
         kind: definition.kind,
         revision: definition.revision(),
         words,
-        slot: 0,
         producer: Uuid::nil(),
         number: 0,
         ballots: 0,

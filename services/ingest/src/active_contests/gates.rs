@@ -9,13 +9,16 @@ use std::{
 };
 
 use contest_records::{Catalog, RecordsVersion};
+use contests::gate::{ContestState, GATE_LEASE};
 use futures::{StreamExt as _, stream};
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use super::{ActiveContest, ActiveContests, CONCURRENT_CALLS, OutageLog, REFRESH_INTERVAL};
+use super::{
+    ActiveContest, ActiveContests, CONCURRENT_CALLS, ContestsByName, OutageLog, REFRESH_INTERVAL,
+};
 
 /// Timeout for reading one change of a gate. Afterwards the last known gates stay in force.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
@@ -27,13 +30,18 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1_250);
 /// Maximum time since the start of the last completed attempt to read the gates. Beyond it, ballots are refused: the
 /// process was probably paused, and may have missed that a contest closed. More than twice [`ATTEMPT_TIMEOUT`], because
 /// the last attempt counts until the next one has ended.
-const MAX_ATTEMPT_AGE: Duration = Duration::from_secs(3);
+const MAX_ATTEMPT_AGE: Duration = GATE_LEASE;
+/// Interval at which an attempt checks that this process is running.
+const PULSE_INTERVAL: Duration = Duration::from_millis(100);
+/// Pause of this process after which an attempt begins again, because its timeouts would blame the store.
+const MAX_PAUSE: Duration = CATALOG_TIMEOUT;
+/// Time for which a request waits for the attempt that renews the lease of its contest.
+const RENEWAL_TIMEOUT: Duration = Duration::from_millis(1_500);
+const RENEWAL_POLL_PAUSE: Duration = Duration::from_millis(20);
 /// Gate age above which this process warns tally, because the process may not know the latest commands. Usually gates
 /// are one second old. The warning arrives in time, because even without one, no contest becomes final within five
 /// seconds after its close.
 const REPORTED_GATE_AGE: SignedDuration = SignedDuration::from_secs(2);
-/// Interval between reports of stale gates.
-const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A catalog with all changes that were stored before `began`.
 struct CatalogRead {
@@ -89,8 +97,42 @@ impl ActiveContests {
     /// Returns true if the last completed attempt to read the gates began too long ago, usually because this process
     /// was paused. Failed attempts count, too: if the store is down, the last known gates stay in force. After a pause,
     /// attempts count only once every gate was read again.
-    pub fn are_gate_reads_overdue(&self) -> bool {
+    pub(super) fn are_gate_reads_overdue(&self) -> bool {
         self.gates.attempt_age() >= MAX_ATTEMPT_AGE
+    }
+
+    /// Returns true if a contest may have been closed without this process knowing, so that it must refuse ballots.
+    pub fn may_have_missed_close(&self, contest: &ActiveContest) -> bool {
+        !self.has_lease(contest) || self.are_gate_reads_overdue()
+    }
+
+    fn has_lease(&self, contest: &ActiveContest) -> bool {
+        let warnings = &self.commit.gate_warnings;
+        contest
+            .lease
+            .covers(Timestamp::now(), Duration::ZERO, warnings)
+    }
+
+    /// Returns true if no gate can be trusted, because neither the store nor the broker answered for a while.
+    pub(super) fn has_missed_warnings(&self) -> bool {
+        let warnings = &self.commit.gate_warnings;
+        let contests = self.contests.load();
+        let newest = contests.values().map(|one| one.lease.read_at()).max();
+        newest.is_some_and(|read_at| !warnings.prevent_final(read_at, Timestamp::now()))
+    }
+
+    /// Waits a moment if an open contest has no lease, because it has just been opened, loaded or replaced.
+    pub(super) async fn wait_for_lease(&self, name: &str) {
+        let began = Instant::now();
+        while let Some(contest) = self.find_contest(name)
+            && !self.has_lease(&contest)
+            && contest.current_state() == ContestState::Open
+            && !self.are_gate_reads_overdue()
+            && !self.has_missed_warnings()
+            && began.elapsed() < RENEWAL_TIMEOUT
+        {
+            tokio::time::sleep(RENEWAL_POLL_PAUSE).await;
+        }
     }
 
     pub(super) async fn follow_gates(&self, shutdown: &CancellationToken) {
@@ -111,17 +153,15 @@ impl ActiveContests {
             }
             last_began = began;
 
-            let deadline = began + ATTEMPT_TIMEOUT;
-            let (read, failure) = if last_read.is_some() {
-                let read = self.read_catalog(last_read.as_ref()).await;
-                let failure = self.read_gates(read.as_ref(), deadline).await;
-                (read, failure)
-            } else {
-                // The gates do not wait for a catalog that is slow.
-                tokio::join!(
-                    self.read_catalog(last_read.as_ref()),
-                    self.read_gates(None, deadline)
-                )
+            let checked_at = Timestamp::now();
+            let contests = self.contests.load_full();
+            let (read, failure) = tokio::select! {
+                biased;
+                () = notice_pause() => {
+                    reads.reset_immediately();
+                    continue;
+                }
+                ended = self.try_reading(last_read.as_ref(), began + ATTEMPT_TIMEOUT) => ended,
             };
             last_read = read;
 
@@ -129,6 +169,7 @@ impl ActiveContests {
             // failed one proves nothing: a contest may have closed during the pause, and its standings may be final.
             if resumed_at.is_none_or(|resumed_at| self.were_gates_read_since(resumed_at)) {
                 resumed_at = None;
+                self.renew_leases(&contests, checked_at);
                 self.gates.record_attempt(began);
             }
             self.gates
@@ -138,17 +179,76 @@ impl ActiveContests {
         }
     }
 
+    /// Reads the catalog and the gates. Returns the catalog, and the last error of a gate.
+    async fn try_reading(
+        &self,
+        last: Option<&CatalogRead>,
+        deadline: Instant,
+    ) -> (Option<CatalogRead>, Option<String>) {
+        if last.is_none() {
+            // The gates do not wait for a catalog that is slow.
+            return tokio::join!(self.read_catalog(last), self.read_gates(None, deadline));
+        }
+
+        let read = self.read_catalog(last).await;
+        let failure = self.read_gates(read.as_ref(), deadline).await;
+        (read, failure)
+    }
+
+    /// Renews leases after an attempt that began at `checked_at`. If the store has failed, the last gate stays in force.
+    fn renew_leases(&self, contests: &ContestsByName, checked_at: Timestamp) {
+        let catalog = self.catalog.last();
+        for contest in contests.values() {
+            let was_read = contest.lease.read_at().as_millisecond() >= checked_at.as_millisecond();
+            let has_ended = contest.current_state() == ContestState::Closed
+                || (was_read && self.awaits_successor(contest, &catalog));
+            if !has_ended {
+                contest.lease.renew(checked_at);
+            }
+        }
+    }
+
+    /// Returns true if the next refresh ends a contest's round, or may close or remove the contest.
+    fn awaits_successor(&self, contest: &ActiveContest, catalog: &Catalog) -> bool {
+        let name = &contest.definition.name;
+        if contest.known_gate().gate.round != contest.round
+            || catalog.find_edition(name) != contest.edition
+        {
+            return true;
+        }
+
+        let Some(organized) = catalog.by_name.get(name) else {
+            return false;
+        };
+        match organized.revision {
+            // A contest with a problem keeps its definition.
+            Some(revision) if !organized.is_orphaned => {
+                revision != *contest.same_schedule_in.lock()
+                    && !self.problems.lock().contains_key(name)
+            }
+            _ => true,
+        }
+    }
+
     /// Reports to tally while this process uses old gates, until `shutdown`.
     pub(super) async fn report_stale_gates_regularly(&self, shutdown: &CancellationToken) {
         let reports = async {
+            let mut had_missed = false;
             loop {
                 tokio::time::sleep(REFRESH_INTERVAL).await;
                 if let Some(read_at) = self.oldest_gate_read_at()
                     && Timestamp::now().duration_since(read_at) > REPORTED_GATE_AGE
                 {
                     self.commit.report_stale_gates(read_at).await;
-                    tokio::time::sleep(REPORT_INTERVAL - REFRESH_INTERVAL).await;
                 }
+
+                let has_missed = self.has_missed_warnings();
+                if has_missed && !had_missed {
+                    tracing::warn!(
+                        "a contest may have become final unnoticed; refusing ballots until object storage answers"
+                    );
+                }
+                had_missed = has_missed;
             }
         };
         shutdown.run_until_cancelled(reports).await;
@@ -158,7 +258,7 @@ impl ActiveContests {
         self.contests
             .load()
             .values()
-            .map(|contest| contest.gate_read_at())
+            .map(|contest| contest.lease.read_at())
             .min()
     }
 
@@ -198,14 +298,14 @@ impl ActiveContests {
     fn select_gates(&self, read: Option<&CatalogRead>) -> Vec<Arc<ActiveContest>> {
         let mut selected = Vec::new();
         for contest in self.contests.load().values() {
-            // A contest that is taking ballots does not rely on notices, which costs little beside its other requests.
+            // A contest that is taking ballots does not rely on notices. It makes many more requests anyway.
             if let Some(CatalogRead { catalog, began }) = read
                 && self
                     .find_version(catalog, contest)
                     .is_same_as(*contest.gate_version.lock())
                 && self.is_idle(&contest.log_name())
             {
-                contest.note_gate_read(*began);
+                contest.lease.note_read(*began);
             } else {
                 selected.push(contest.clone());
             }
@@ -221,7 +321,7 @@ impl ActiveContests {
     /// until its timeout. If the time does not suffice for all gates, the next attempt begins with the remaining ones.
     async fn read_gates(&self, read: Option<&CatalogRead>, deadline: Instant) -> Option<String> {
         let mut contests = self.select_gates(read);
-        contests.sort_by_key(|contest| contest.gate_read_at());
+        contests.sort_by_key(|contest| contest.lease.read_at());
 
         let failure = Mutex::new(None);
         let has_store_failed = AtomicBool::new(false);
@@ -235,7 +335,7 @@ impl ActiveContests {
             };
             match error {
                 // Nobody can read this command, so the one before it stays in force everywhere.
-                blobs::Error::Corrupt { .. } => contest.note_gate_read(began),
+                blobs::Error::Corrupt { .. } => contest.lease.note_read(began),
                 _ => has_store_failed.store(true, Ordering::Relaxed),
             }
             *failure.lock() = Some(error.to_string());
@@ -263,7 +363,7 @@ impl ActiveContests {
                 Ok(Ok(Some(changed))) => contest.set_gate(&changed),
                 Ok(Ok(None)) => {
                     *contest.gate_version.lock() = version;
-                    contest.note_gate_read(began);
+                    contest.lease.note_read(began);
                     return Ok(());
                 }
                 Ok(Err(error)) => return Err(error),
@@ -273,6 +373,17 @@ impl ActiveContests {
                     )));
                 }
             }
+        }
+    }
+}
+
+/// Returns once this process has not run for a while.
+async fn notice_pause() {
+    loop {
+        let began = Instant::now();
+        tokio::time::sleep(PULSE_INTERVAL).await;
+        if began.elapsed() >= MAX_PAUSE {
+            return;
         }
     }
 }

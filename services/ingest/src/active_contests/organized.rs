@@ -167,6 +167,11 @@ impl ActiveContests {
                     .map(|last| last.definition.clone())
             });
             if let Some(definition) = definition {
+                if let Some(last) = self.find_contest(&name)
+                    && last.definition.open == definition.open
+                {
+                    *last.same_schedule_in.lock() = definition.revision();
+                }
                 definitions.push((definition, Some(tenant)));
             }
         }

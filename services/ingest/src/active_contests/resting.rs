@@ -51,11 +51,11 @@ impl RestingContests {
 }
 
 impl ActiveContests {
-    /// Loads a contest if it rests, or waits for it if another process has just created it. If the store does not
+    /// Loads a contest if it rests, or waits for it if another process has just created or opened it. If the store does not
     /// answer, the contest stays unloaded.
     pub async fn wake_contest(&self, name: &str) {
         if self.contests.load().contains_key(name) {
-            return;
+            return self.wait_for_lease(name).await;
         }
         if !self.resting.contains(name) {
             let _elapsed =

@@ -5,7 +5,7 @@ use messaging::embedded::EmbeddedBus;
 use testkit_blobs::RecordedBlobs;
 
 use super::*;
-use crate::group_commit::BatchSettings;
+use crate::group_commit::{BatchOutcome, BatchSettings};
 
 async fn open_store() -> Arc<dyn Blobs> {
     Arc::new(
@@ -27,7 +27,6 @@ async fn create_in_store(store: Arc<dyn Blobs>) -> ActiveContests {
         in_flight: 1,
         votes_queues: 1,
         other_queues: 1,
-        slots: 1,
     };
     ActiveContests::new(
         records,
@@ -149,7 +148,7 @@ async fn wait_for_gate(contests: &ActiveContests) -> u32 {
     let asked = Timestamp::now();
     let contest = contests.look_up("bands").unwrap();
     let is_checked = async || {
-        if contest.gate_read_at() > asked {
+        if contest.lease.read_at() > asked {
             Ok(())
         } else {
             Err("not yet")
@@ -220,5 +219,65 @@ async fn quiet_gates_are_not_read_and_the_next_check_finds_every_command() {
     tokio::select! {
         () = Box::pin(contests.follow_changes(&shutdown)) => panic!("it ended without a shutdown"),
         () = commands => {}
+    }
+}
+
+#[tokio::test]
+async fn a_ballot_that_was_admitted_before_a_long_pause_is_not_published_but_a_ruling_is() {
+    let contests = create_with_samples().await;
+    contests.commit.create_queues().await.unwrap();
+    contests.refresh_contests().await;
+    let contest = contests.look_up("bands").unwrap();
+
+    contest
+        .lease
+        .renew(Timestamp::now() - Duration::from_mins(1));
+    let ballot = contest.lanes[0].add_ballots(1, 1, |out| out.push(0));
+    assert_eq!(ballot.unwrap().wait().await, BatchOutcome::NotAccepted);
+    assert!(!contest.batch_numbers.has_batches());
+
+    let ruling = contest.ruling_lane.add_ballots(1, 1, |out| out.push(0));
+    ruling.unwrap().wait().await;
+    assert!(contest.batch_numbers.has_batches());
+}
+
+#[tokio::test]
+async fn a_process_that_follows_the_gate_but_not_the_new_round_stops_accepting_into_the_old_one() {
+    let contests = create_with_samples().await;
+    contests.refresh_contests().await;
+    let [cleared, other] = ["bands", "olympics"].map(|name| contests.look_up(name).unwrap());
+    let clear = |gate: &mut contests::Gate| {
+        gate.start_round(
+            gate.round.next(),
+            &cleared.definition.open,
+            Timestamp::now(),
+        );
+        Ok::<_, ()>(())
+    };
+    contests.records.change_gate("bands", clear).await.unwrap();
+
+    let check = async {
+        tokio::time::sleep(contests::gate::GATE_LEASE).await;
+        assert!(contests.may_have_missed_close(&cleared));
+        let is_accepting = async || {
+            if contests.may_have_missed_close(&other) {
+                Err("no lease")
+            } else {
+                Ok(())
+            }
+        };
+        testkit::until(
+            "other contests take ballots",
+            testkit::HANG_TIMEOUT,
+            is_accepting,
+        )
+        .await
+        .unwrap();
+        assert!(contests.may_have_missed_close(&cleared));
+    };
+    let shutdown = CancellationToken::new();
+    tokio::select! {
+        () = contests.follow_gates(&shutdown) => panic!("it ended without a shutdown"),
+        () = check => {}
     }
 }

@@ -1,6 +1,6 @@
 //! Buffers a lane's ballots until they are published.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 
@@ -12,6 +12,10 @@ mod tests;
 /// Maximum number of bytes of segments per batch.
 pub(super) const MAX_SEGMENTS_BYTES: usize =
     contests::batch::MAX_BYTES - contests::batch::MAX_HEADER_BYTES;
+
+/// Number of ballots and age at which a batch stops waiting for the requests that a busy process has yet to read.
+const MAX_GATHERED_BALLOTS: u32 = 128;
+const MAX_GATHER_TIME: Duration = Duration::from_millis(8);
 
 /// Ballots that will form one batch.
 pub(super) struct BufferedBatch {
@@ -123,6 +127,16 @@ impl BatchBuffer {
                 .batches
                 .front()
                 .is_some_and(|next| next.ballots >= FULL_BATCH_BALLOTS)
+    }
+
+    /// Returns true if the next batch is small and young, and has got a ballot after `looked_at`.
+    pub(super) fn is_next_growing(&self, looked_at: Instant, now: Instant) -> bool {
+        self.batches.len() == 1
+            && self.batches.front().is_some_and(|next| {
+                next.ballots < MAX_GATHERED_BALLOTS
+                    && now < next.since + MAX_GATHER_TIME
+                    && next.last_arrival > looked_at
+            })
     }
 
     /// Removes the next batch.

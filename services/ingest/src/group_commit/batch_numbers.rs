@@ -8,7 +8,7 @@ use std::{
 use contests::audit::AcceptedCount;
 use jiff::Timestamp;
 use parking_lot::Mutex;
-use uuid::Uuid;
+use uuid::{Builder, Uuid};
 
 #[cfg(test)]
 mod tests;
@@ -41,6 +41,8 @@ struct State {
     reported: u64,
     /// Time of the last batch.
     last_at: Option<Instant>,
+    /// First half of the ids of single ballots since the last batch.
+    id_prefix: Option<u64>,
 }
 
 /// Numbers in the header of a batch. [`BatchHeader`](contests::batch::BatchHeader) explains them.
@@ -51,11 +53,31 @@ pub(super) struct HeaderNumbers {
     pub(super) confirmed: u64,
 }
 
+/// Generates an id whose second half has 62 random bits, so that nobody can guess it and cast another ballot under it.
+pub fn generate_request_id() -> Uuid {
+    let millis = u64::try_from(Timestamp::now().as_millisecond()).unwrap_or_default();
+    Builder::from_unix_timestamp_millis(millis, &rand::random()).into_uuid()
+}
+
 impl BatchNumbers {
+    /// Generates the id of a single ballot.
+    pub fn generate_ballot_id(&self) -> Uuid {
+        let prefix = *self
+            .0
+            .lock()
+            .id_prefix
+            .get_or_insert_with(|| generate_request_id().as_u64_pair().0);
+        let id = Uuid::from_u64_pair(prefix, rand::random());
+        Builder::from_u128(id.as_u128())
+            .with_variant(uuid::Variant::RFC4122)
+            .into_uuid()
+    }
+
     /// Returns the numbers of the next batch.
     pub(super) fn number_next_batch(&self, ballots: u32) -> HeaderNumbers {
         let mut state = self.0.lock();
         state.last += 1;
+        state.id_prefix = None;
         state.ballots += u64::from(ballots);
         if ballots > 0 {
             state.last_with_ballots = state.last;

@@ -8,19 +8,23 @@ use std::{
     time::Duration,
 };
 
-use contests::batch::BatchHeader;
+use contests::{
+    batch::BatchHeader,
+    gate::{GATE_LEASE, MIN_TIME_TO_FINAL},
+};
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use jiff::Timestamp;
 use messaging::topology::QueueSet;
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
+    task::yield_now,
     time::{Instant, sleep_until},
 };
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    BatchNumbers, BatchOutcome, BatchTicket, GroupCommit, MAX_ANSWER_DELAY,
+    BatchNumbers, BatchOutcome, BatchTicket, GateLease, GroupCommit, MAX_ANSWER_DELAY,
     batch_buffer::{BatchBuffer, BufferedBatch},
     pacer::Pacer,
     publish::{LaneAddress, Turn},
@@ -37,6 +41,8 @@ pub struct Lane {
     has_driver: AtomicBool,
     /// Cancelled when the contest is removed or another revision replaces the definition.
     ended: CancellationToken,
+    /// `None` for the organizer's rulings, which a closed contest accepts too.
+    lease: Option<Arc<GateLease>>,
 }
 
 impl Lane {
@@ -48,6 +54,7 @@ impl Lane {
         group: &'static QueueSet,
         header: BatchHeader,
         ended: &CancellationToken,
+        lease: Option<Arc<GateLease>>,
     ) -> Arc<Self> {
         Arc::new(Self {
             commit: commit.clone(),
@@ -61,7 +68,14 @@ impl Lane {
             arrived: Notify::new(),
             has_driver: AtomicBool::new(false),
             ended: ended.clone(),
+            lease,
         })
+    }
+
+    fn has_lease(&self, now: Timestamp, grace: Duration) -> bool {
+        self.lease
+            .as_ref()
+            .is_none_or(|lease| lease.covers(now, grace, &self.commit.gate_warnings))
     }
 
     /// Adds ballots to the next batch. Returns `None` if the lane has ended.
@@ -102,9 +116,9 @@ impl Lane {
 
         let numbers = self.batch_numbers.number_next_batch(0);
         let turn = Turn::by_number(rand::random_range(0..usize::from(u16::MAX)));
-        let batch = self
-            .commit
-            .prepare_batch(&self.address, numbers, 0, &[], last, turn);
+        let batch =
+            self.commit
+                .prepare_batch(&self.address, numbers, 0, &[], Timestamp::now(), last);
         self.commit.publish_until_confirmed(&batch, turn).await;
         self.batch_numbers.record_confirm(batch.number, 0);
     }
@@ -120,27 +134,39 @@ struct UnconfirmedBatch {
     overdue: bool,
 }
 
+/// Reason why the next batch is not published yet.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Hold {
+    /// The pacer expects further ballots until this time.
+    Until(Instant),
+    /// Requests that have arrived, but are not read yet, may join it.
+    ForReadyRequests,
+}
+
 /// Publishes a lane's batches and waits for their confirms.
 struct LaneDriver {
     lane: Arc<Lane>,
     unconfirmed: Vec<UnconfirmedBatch>,
     publishing: FuturesUnordered<BoxFuture<'static, u64>>,
-    /// Round-robin position that selects queue and slot. Starts at random, so that processes do not use the same ones
+    /// Round-robin position that selects the queue. Starts at random, so that processes do not use the same one
     /// at the same time.
     turn: usize,
     pacer: Pacer,
+    /// Last time from which the driver let all other tasks run.
+    yielded_at: Instant,
 }
 
 impl LaneDriver {
     fn new(lane: Arc<Lane>) -> Self {
         let turn = rand::random_range(0..usize::from(u16::MAX));
-        let pacer = Pacer::new(Instant::now());
+        let now = Instant::now();
         Self {
             lane,
             unconfirmed: Vec::new(),
             publishing: FuturesUnordered::new(),
             turn,
-            pacer,
+            pacer: Pacer::new(now),
+            yielded_at: now,
         }
     }
 
@@ -148,18 +174,24 @@ impl LaneDriver {
         let lane = self.lane.clone();
         let mut ending = false;
         loop {
-            let held_until = self.publish_waiting(ending);
+            let hold = self.publish_waiting(ending);
             if ending && self.unconfirmed.is_empty() && lane.buffer.lock().close_if_empty() {
                 return;
             }
 
+            let held_until = match hold {
+                Some(Hold::Until(time)) => Some(time),
+                _ => None,
+            };
             let deadline = self.next_deadline();
+            let now = Instant::now();
             tokio::select! {
                 biased;
                 Some(number) = self.publishing.next() => self.confirm_batch(number),
                 () = lane.arrived.notified() => {}
-                () = sleep_until(held_until.unwrap_or_else(Instant::now)), if held_until.is_some() => {}
-                () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => self.expire_overdue(),
+                () = yield_now(), if hold == Some(Hold::ForReadyRequests) => self.yielded_at = now,
+                () = sleep_until(held_until.unwrap_or(now)), if held_until.is_some() => {}
+                () = sleep_until(deadline.unwrap_or(now)), if deadline.is_some() => self.expire_overdue(),
                 () = lane.ended.cancelled(), if !ending => ending = true,
                 () = lane.commit.stop.cancelled(), if !ending => ending = true,
             }
@@ -168,9 +200,7 @@ impl LaneDriver {
 
     /// Publishes batches up to the limit of unconfirmed ones. Leaves overdue ballots to [`LaneDriver::expire_overdue`],
     /// which discards them: if this process was paused, the contest may be closed and final by now.
-    ///
-    /// Returns the time until which the next batch is held back, if it is.
-    fn publish_waiting(&mut self, ending: bool) -> Option<Instant> {
+    fn publish_waiting(&mut self, ending: bool) -> Option<Hold> {
         while self.unconfirmed.len() < self.lane.commit.settings.in_flight.max(1) {
             let mut buffer = self.lane.buffer.lock();
             let since = buffer.oldest_arrival()?;
@@ -185,7 +215,18 @@ impl LaneDriver {
                 self.pacer.hold_until(since)
             };
             if held_until.is_some_and(|until| until > now) {
-                return held_until;
+                return held_until.map(Hold::Until);
+            }
+            if buffer.is_next_growing(self.yielded_at, now) {
+                return Some(Hold::ForReadyRequests);
+            }
+
+            // The process may have been paused after it admitted these ballots.
+            let built = Timestamp::now();
+            if !self.lane.has_lease(built, MAX_ANSWER_DELAY) {
+                drop(buffer);
+                self.discard_waiting();
+                return None;
             }
 
             let next = buffer.take_next()?;
@@ -193,7 +234,7 @@ impl LaneDriver {
             self.pacer
                 .record_batch(next.ballots, next.last_arrival, now);
             let turn = self.choose_turn(held_until.is_some());
-            self.publish_batch(next, turn);
+            self.publish_batch(next, built, turn);
         }
         None
     }
@@ -207,7 +248,7 @@ impl LaneDriver {
         Turn::by_number(self.turn)
     }
 
-    fn publish_batch(&mut self, buffered: BufferedBatch, turn: Turn) {
+    fn publish_batch(&mut self, buffered: BufferedBatch, built: Timestamp, turn: Turn) {
         let BufferedBatch {
             ticket,
             segments,
@@ -218,7 +259,7 @@ impl LaneDriver {
         let lane = &self.lane;
         let commit = self.lane.commit.clone();
         let numbers = lane.batch_numbers.number_next_batch(ballots);
-        let batch = commit.prepare_batch(&lane.address, numbers, ballots, &segments, false, turn);
+        let batch = commit.prepare_batch(&lane.address, numbers, ballots, &segments, built, false);
         commit.meters.record_batch(ballots, segments.len());
 
         let number = batch.number;
@@ -248,16 +289,25 @@ impl LaneDriver {
 
         let commit = &self.lane.commit;
         commit.backpressure.release_unconfirmed(batch.bytes);
-        if batch.overdue {
+        let outcome = if batch.overdue {
             commit.backpressure.note_late_confirm();
-        } else {
+            BatchOutcome::Unknown
+        } else if self
+            .lane
+            .has_lease(Timestamp::now(), MIN_TIME_TO_FINAL - GATE_LEASE)
+        {
             commit.meters.accepted.increment(batch.ballots.into());
-        }
+            BatchOutcome::Confirmed
+        } else {
+            // The process was paused, so the broker may have got the batch after the standings became final.
+            commit.meters.unknown.increment(batch.ballots.into());
+            BatchOutcome::Unknown
+        };
 
         self.lane
             .batch_numbers
             .record_confirm(number, batch.ballots);
-        batch.ticket.resolve(BatchOutcome::Confirmed);
+        batch.ticket.resolve(outcome);
         commit.meters.confirm_seconds.record(batch.since.elapsed());
     }
 
@@ -290,6 +340,11 @@ impl LaneDriver {
             batch.ticket.resolve(BatchOutcome::Unknown);
         }
 
+        self.discard_waiting();
+    }
+
+    fn discard_waiting(&self) {
+        let commit = &self.lane.commit;
         let discarded = self.lane.buffer.lock().discard_all();
         commit.backpressure.release_unconfirmed(discarded.bytes);
         commit.meters.not_accepted.increment(discarded.count);

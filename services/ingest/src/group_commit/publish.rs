@@ -25,39 +25,26 @@ const RETRY_BACKOFF: Backoff =
 /// before the batch is overdue.
 const NEXT_QUEUE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Number of consecutive batches that share a slot. Tally counts them with one call, and reads one changed slot.
-const BATCHES_PER_SLOT: usize = 32;
-
-/// Milliseconds for which the held batches of all replicas share a queue and a slot: two rounds of tally. With many
+/// Milliseconds for which the held batches of all replicas share a queue: two rounds of tally. With many
 /// replicas, more batches would wait behind the prefetch of that queue.
 const SHARED_TURN_MILLIS: i64 = 300;
 
-/// Round-robin positions that select the queue and the slot of a batch.
+/// Round-robin position that selects the queue of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Turn {
-    queue: usize,
-    slot: usize,
-}
+pub(super) struct Turn(usize);
 
 impl Turn {
     /// Returns the turn of a lane's batch with this running number.
     pub(super) fn by_number(number: usize) -> Self {
-        Self {
-            queue: number,
-            slot: number / BATCHES_PER_SLOT,
-        }
+        Self(number)
     }
 
     /// Returns the turn that all replicas have for a routing key at a time. So the few batches that tally counts
-    /// together need one acknowledgement and one call to Redis. Clocks that differ only cost more of these.
+    /// together need one acknowledgement. Clocks that differ only cost more of these.
     pub(super) fn by_time(key: &str, now: Timestamp) -> Self {
         let periods =
             usize::try_from(now.as_millisecond() / SHARED_TURN_MILLIS).unwrap_or_default();
-        let turn = periods + key.bytes().map(usize::from).sum::<usize>();
-        Self {
-            queue: turn,
-            slot: turn,
-        }
+        Self(periods + key.bytes().map(usize::from).sum::<usize>())
     }
 }
 
@@ -85,21 +72,18 @@ impl GroupCommit {
         numbers: HeaderNumbers,
         ballots: u32,
         segments: &[u8],
+        now: Timestamp,
         last: bool,
-        turn: Turn,
     ) -> OutgoingBatch {
-        let now = Timestamp::now();
         let now = Timestamp::from_millisecond(now.as_millisecond()).unwrap_or(now);
         let HeaderNumbers {
             number,
             cumulative,
             confirmed,
         } = numbers;
-        let slot = turn.slot % usize::from(self.settings.slots.max(1));
 
         let header = BatchHeader {
             batch: Uuid::now_v7(),
-            slot: u16::try_from(slot).expect("less than a u16"),
             producer: self.producer,
             number,
             ballots,
@@ -137,7 +121,7 @@ impl GroupCommit {
         let mut backoff = RETRY_BACKOFF;
         self.meters.messages.increment(1);
 
-        for turn in turn.queue.. {
+        for turn in turn.0.. {
             let QueueChoice {
                 index,
                 has_alternative,

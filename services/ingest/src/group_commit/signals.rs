@@ -1,10 +1,10 @@
-//! Warns tally when this process cannot use the records. A failed warning is harmless: without the broker, no ballot is
-//! accepted and no audit settles.
+//! Warns tally when this process cannot use the records.
 
 use std::sync::Arc;
 
 use axum::body::Bytes;
 use contests::audit::Signal;
+use futures::future::select_ok;
 use jiff::Timestamp;
 use messaging::{Message, Route, topology::VOTES};
 use uuid::Uuid;
@@ -18,11 +18,14 @@ impl GroupCommit {
     /// Reports that this process still uses gates read at `read_at`. A contest that was closed by a command since
     /// `read_at` becomes final ten seconds after the last report at the earliest.
     pub async fn report_stale_gates(&self, read_at: Timestamp) {
-        self.send_signal(&Signal::StaleGates {
+        let sent = Timestamp::now();
+        let warning = Signal::StaleGates {
             sender: self.producer,
             read_at,
-        })
-        .await;
+        };
+        if self.send_signal(&warning).await {
+            self.gate_warnings.record(sent, Timestamp::now());
+        }
     }
 
     /// Reports that the stored count of a contest lacks ballots. Its audits settle ten seconds after the last report at
@@ -35,20 +38,22 @@ impl GroupCommit {
         .await;
     }
 
-    async fn send_signal(&self, signal: &Signal) {
-        let queues = self.queue_count(&VOTES);
-        let index = self
-            .circuit_breaker
-            .choose_queue(VOTES.name, queues, rand::random_range(0..queues))
-            .index;
-        let route = Route::Ballots {
-            key: Arc::from(ROUTING_KEY),
-            group: &VOTES,
-            index,
+    /// Sends it through all queues, because some may be down. Returns true as soon as one has confirmed it.
+    async fn send_signal(&self, signal: &Signal) -> bool {
+        let publish = async |index| {
+            let route = Route::Ballots {
+                key: Arc::from(ROUTING_KEY),
+                group: &VOTES,
+                index,
+            };
+            self.bus.publish(&route, encode_signal(signal)).await
         };
-        if let Err(error) = self.bus.publish(&route, encode_signal(signal)).await {
-            tracing::debug!(%error, "signal not sent");
-        }
+
+        let attempts = (0..self.queue_count(&VOTES)).map(|index| Box::pin(publish(index)));
+        select_ok(attempts)
+            .await
+            .inspect_err(|error| tracing::debug!(%error, "signal not sent"))
+            .is_ok()
     }
 }
 

@@ -18,9 +18,10 @@ use bootstrap::{
 };
 use contest_records::{ContestRecords, GateChangeError};
 use contests::{
-    NumberedGate,
+    Gate, NumberedGate,
     api::{GateChange, GateCommand},
-    gate::{ContestState, GateStep},
+    definition::OpenPeriod,
+    gate::{ContestState, GATE_LEASE, GateStep},
 };
 use jiff::Timestamp;
 
@@ -29,12 +30,24 @@ use crate::service::Ingest;
 /// Time after which every process usually knows a change, because each reads the gates once a second.
 pub(super) const PROPAGATION_TIME: Duration = Duration::from_millis(1_200);
 
+/// Waits until the processes follow a change that was just stored. If it closes the contest, waits until not even one
+/// that was paused accepts a ballot.
+pub(super) async fn wait_until_followed(gate: &Gate, period: &OpenPeriod) {
+    let now = Timestamp::now();
+    if gate.stays_open(period, now, now + GATE_LEASE) {
+        tokio::time::sleep(PROPAGATION_TIME).await;
+    } else {
+        tokio::time::sleep(GATE_LEASE).await;
+    }
+}
+
 /// Open or close a contest
 ///
 /// Needs the scope `admin`, or `contests` for a contest of the token's tenant.
 ///
-/// The times refer to the clocks of the processes that accept ballots. The response arrives after about a second, when
-/// all of them follow the command. If a command has closed the contest already, another one to close it is not stored.
+/// The times refer to the clocks of the processes that accept ballots. The response arrives when all of them follow the
+/// command: after about a second, or three if it closes the contest. If a command has closed the contest already,
+/// another one to close it is not stored.
 #[utoipa::path(
     put, path = "/contests/{contest}/gate", tag = "contests", operation_id = "put_gate",
     params(("contest" = String, Path, description = "Name of the contest.")),
@@ -129,7 +142,7 @@ pub(super) async fn put_gate(
     }
 
     // Responds only when every process knows the command, because the client may use any of them next.
-    tokio::time::sleep(PROPAGATION_TIME).await;
+    wait_until_followed(&changed.gate, &contest.definition.open).await;
 
     let planned = current
         .gate

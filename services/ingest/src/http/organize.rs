@@ -19,14 +19,15 @@ use bootstrap::{
 use contests::{
     Definition,
     api::{Codes, ContestFiles, StoredContest},
-    definition::VoterProof,
+    definition::{OpenPeriod, VoterProof},
+    gate::GATE_LEASE,
     templates::TemplateAnswers,
 };
 use serde::Deserialize;
 use task_model::{Problem, access::Scope, encoding};
 use utoipa::IntoParams;
 
-use super::gate::PROPAGATION_TIME;
+use super::gate::{PROPAGATION_TIME, wait_until_followed};
 use crate::{
     active_contests::{ActiveContest, ContestAbsence, ContestChange, refuse_contest},
     admission::explain_absence,
@@ -55,8 +56,8 @@ pub struct PutOptions {
 /// Create or change a contest
 ///
 /// The contest belongs to the tenant of the token that creates it, which needs the scope `contests` or `admin`. The
-/// response arrives after about a second, when all processes know the contest. A name that a file has used belongs to
-/// files.
+/// response arrives after about a second, when all processes know the contest, or after three if its schedule
+/// closes it. A name that a file has used belongs to files.
 #[utoipa::path(
     put, path = "/contests/{contest}", tag = "contests", operation_id = "put_contest",
     params(("contest" = String, Path, description = "Name of the contest."), PutOptions, ("If-Match" = Option<String>, Header, description = "Revision that the contest must still have, in quotes. Without it, earlier renames and removals stay, and so do choices that were added with it.", nullable = false)),
@@ -110,7 +111,7 @@ pub(super) async fn put_contest(
     let revision = stored.after.revision.unwrap_or(definition.revision());
     warnings.extend(stored.notes);
 
-    if let Ok(existing) = existing {
+    if let Ok(existing) = &existing {
         let left_out = definition.warn_about_earlier_ballots(&existing.definition);
         // The change is stored, so a failure must not hide the warnings.
         if !left_out.is_empty()
@@ -135,7 +136,14 @@ pub(super) async fn put_contest(
         caller
             .record_change(&ingest.0.context.records, action, &name, &detail)
             .await;
-        tokio::time::sleep(PROPAGATION_TIME).await;
+
+        let has_schedule = |definition: &Definition| definition.open != OpenPeriod::default();
+        match existing {
+            Ok(existing) if has_schedule(&definition) || has_schedule(&existing.definition) => {
+                wait_until_followed(&existing.known_gate().gate, &definition.open).await;
+            }
+            _ => tokio::time::sleep(PROPAGATION_TIME).await,
+        }
     }
 
     Ok(Json(StoredContest {
@@ -255,7 +263,7 @@ pub(super) async fn withdraw_contest(
     caller
         .record_change(&ingest.0.context.records, "contest.withdrawn", &name, "")
         .await;
-    tokio::time::sleep(PROPAGATION_TIME).await;
+    tokio::time::sleep(GATE_LEASE).await;
     Ok(StatusCode::NO_CONTENT)
 }
 

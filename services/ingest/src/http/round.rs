@@ -14,10 +14,11 @@ use contest_records::GateChangeError;
 use contests::{
     Gate,
     api::{GateChange, RoundCommand},
+    gate::GATE_LEASE,
 };
 use jiff::Timestamp;
 
-use super::gate::{PROPAGATION_TIME, gate_change_unknown};
+use super::gate::gate_change_unknown;
 use crate::service::Ingest;
 
 /// Clear the votes of a contest
@@ -95,8 +96,8 @@ pub(super) async fn put_round(
     }
 
     ingest.0.contests.refresh_contests().await;
-    // Other processes first read the gate, and then replace the contest.
-    tokio::time::sleep(2 * PROPAGATION_TIME).await;
+    // Other processes first read the gate, and then replace the contest. Until then, they do not renew its lease.
+    tokio::time::sleep(GATE_LEASE).await;
 
     let contest = ingest.find_managed_contest(&name, &caller).await?;
     let gate = contest.known_gate().gate;

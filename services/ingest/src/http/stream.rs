@@ -147,7 +147,7 @@ impl<'a> BallotStream<'a> {
 
             // Ballots that arrive after the contest closed do not count.
             if matches!(next, Ok(Some(_))) || self.line.has_begun() {
-                self.follow_contest()?;
+                self.follow_contest().await?;
             }
             self.follow_credentials().await?;
 
@@ -197,10 +197,11 @@ impl<'a> BallotStream<'a> {
     }
 
     /// Continues with the contest's current revision, if it accepts ballots.
-    fn follow_contest(&mut self) -> Result<(), Refusal> {
+    async fn follow_contest(&mut self) -> Result<(), Refusal> {
         let current = self
             .ingest
-            .find_open_contest(&self.request.contest.definition.name, None)?;
+            .load_open_contest(&self.request.contest.definition.name, None)
+            .await?;
         if Arc::ptr_eq(&current, &self.request.contest) {
             return Ok(());
         }
@@ -220,7 +221,7 @@ impl<'a> BallotStream<'a> {
 
     /// Casts every line that ends in `data`, and keeps the rest.
     fn cast_complete_lines(&mut self, mut data: &[u8]) -> Result<(), Refusal> {
-        while let Some(end) = data.iter().position(|b| *b == b'\n') {
+        while let Some(end) = memchr::memchr(b'\n', data) {
             let (line, rest) = data.split_at(end);
             data = &rest[1..];
             if self.line.has_begun() {

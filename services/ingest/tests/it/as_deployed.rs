@@ -1,6 +1,6 @@
 //! Contests as deployed: ingest and tally processes with up to three RabbitMQ nodes, six Redis nodes and MongoDB.
 //! Every acknowledged ballot must count exactly once while processes and servers are killed and paused, and while the
-//! numbers of queues and slots change. If an operator's act destroys ballots, they must be reported as lost.
+//! numbers of queues change. If an operator's act destroys ballots, they must be reported as lost.
 //!
 //! The module's name makes these longest tests start first, because tests run in alphabetical order.
 //!
@@ -12,6 +12,7 @@
 
 mod acts;
 mod clients;
+mod closes;
 mod codes;
 mod faults;
 mod jury;

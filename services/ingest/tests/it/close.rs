@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use contests::samples;
+use reqwest::Method;
 use serde_json::json;
 use testkit::Service;
 
@@ -123,6 +124,15 @@ async fn a_stream_continues_under_the_next_revision(environment: Environment) {
     assert_eq!((status, &answer["accepted"]), (202, &json!(2)), "{answer}");
 }
 
+/// The ways in which an organizer ends the voting: method, path below the contest, and body.
+const ENDINGS: [(Method, &str, &str); 4] = [
+    (Method::PUT, "/gate", r#"{"open": false}"#),
+    (Method::PUT, "/round", r#"{"round": 2}"#),
+    (Method::PUT, "", "open: {to: 2020-01-01T00:00:00Z}"),
+    (Method::DELETE, "", ""),
+];
+
+/// The pause lasts only as long as the organizer's request.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn a_process_paused_during_the_close_accepts_no_late_ballots() {
@@ -142,43 +152,76 @@ async fn a_process_paused_during_the_close_accepts_no_late_ballots() {
         ("MAREA_REDIS", &redis),
         ("MAREA_BLOBS", &records),
         ("MAREA_ACCESS", "local"),
-        ("MAREA_SAMPLES", "true"),
-        ("MAREA_DRAW_KEY", "key"),
         ("MAREA_VOTES_QUEUES", "1"),
         ("MAREA_OTHER_QUEUES", "1"),
     ];
-    let (first, second) = tokio::join!(
+    let (paused, other) = tokio::join!(
         Service::start("ingest", &variables),
         Service::start("ingest", &variables)
     );
-    let cast = |to: &Service| {
-        let request = testkit::http()
-            .post(format!("{}/votes", to.url()))
-            .json(&vote("x"));
-        async move { request.send().await.unwrap().status().as_u16() }
-    };
-    for process in [&first, &second] {
-        let is_accepted = async || match cast(process).await {
+
+    for (number, (method, path, body)) in ENDINGS.into_iter().enumerate() {
+        let name = format!("song-{number}");
+        let url = format!("{}/contests/{name}", other.url());
+        let file = format!(
+            "name: {name}\ntitle: Song\nkind: votes\nfields: {{song: {{type: string}}}}\ntallies: {{songs: {{by: [song]}}}}\n"
+        );
+        let create = testkit::http()
+            .put(&url)
+            .header("content-type", "application/yaml");
+        assert_eq!(
+            create.body(file.clone()).send().await.unwrap().status(),
+            200
+        );
+        let is_accepted = async || match cast_in_first_round(&paused, &name, CASTS[0]).await {
             202 => Ok(()),
             status => Err(status),
         };
         testkit::until("the process accepts votes", TIMEOUT, is_accepted)
             .await
             .unwrap();
+
+        let (media_type, body) = match path {
+            "" => ("application/yaml", file + body),
+            _ => ("application/json", body.to_owned()),
+        };
+        let end = testkit::http()
+            .request(method, url + path)
+            .header("content-type", media_type);
+        paused.process().pause();
+        let ended = end.body(body).send().await.unwrap();
+        assert!(ended.status().is_success(), "{ended:?}");
+
+        let late = CASTS.repeat(7).into_iter();
+        let late: Vec<_> = late
+            .map(|cast| tokio::spawn(cast_in_first_round(&paused, &name, cast)))
+            .collect();
+        // Time for the requests to reach the socket of the paused process.
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        paused.process().resume();
+        for status in futures::future::join_all(late).await {
+            let status = status.unwrap();
+            assert!([404, 409, 503].contains(&status), "{name}: {status}");
+        }
     }
-    first.process().pause();
-    let gate = testkit::http()
-        .put(format!("{}/contests/bands/gate", second.url()))
-        .json(&json!({ "open": false }));
-    assert_eq!(gate.send().await.unwrap().status(), 200);
-    // Longer than a process may use its gates without reading them again.
-    tokio::time::sleep(Duration::from_secs(3)).await;
-    let late: Vec<_> = (0..20).map(|_| tokio::spawn(cast(&first))).collect();
-    // Time for the requests to reach the socket of the paused process.
-    tokio::time::sleep(Duration::from_millis(500)).await;
-    first.process().resume();
-    for status in futures::future::join_all(late).await {
-        let status = status.unwrap();
-        assert!(status == 503 || status == 409, "{status}");
-    }
+}
+
+/// A single ballot, an array and a stream, with their media types.
+const CASTS: [(&str, &str); 3] = [
+    ("application/json", r#"{"song": "Luna"}"#),
+    ("application/json", r#"[{"song": "Luna"}]"#),
+    ("application/x-ndjson", "{\"song\": \"Luna\"}\n"),
+];
+
+fn cast_in_first_round(
+    ingest: &Service,
+    contest: &str,
+    (media_type, body): (&str, &'static str),
+) -> impl Future<Output = u16> + use<> {
+    let request = testkit::http()
+        .post(format!("{}/votes/{contest}", ingest.url()))
+        .header("x-round", "1")
+        .header("content-type", media_type)
+        .body(body);
+    async move { request.send().await.unwrap().status().as_u16() }
 }

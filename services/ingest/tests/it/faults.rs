@@ -295,7 +295,7 @@ async fn ten_thousand_clients_are_refused_in_bounded_memory_while_the_broker_is_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "servers"]
+#[ignore = "long"]
 async fn ten_thousand_clients_are_refused_in_bounded_memory_while_the_broker_is_down() {
     stop_under_load(|broker| broker.kill(0), |broker| broker.restart(0)).await;
 }

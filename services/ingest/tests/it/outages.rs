@@ -38,7 +38,11 @@ struct Deployment {
 
 impl Deployment {
     async fn start(name: &str) -> Option<Self> {
-        let (broker, s3) = (RabbitMq::shared().await?, S3::start().await?);
+        Self::start_with(RabbitMq::shared().await?, name).await
+    }
+
+    async fn start_with(broker: &RabbitMq, name: &str) -> Option<Self> {
+        let s3 = S3::start().await?;
         let contests = tempfile::tempdir().unwrap();
         let mine = samples::BANDS.replace("name: bands", "name: mine");
         std::fs::write(
@@ -370,6 +374,42 @@ async fn a_process_paused_during_the_close_accepts_no_late_ballots_although_obje
     .await
     .unwrap();
     ingest.await_ready().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn a_process_that_could_not_warn_of_its_old_gates_accepts_nothing_until_it_has_read_them() {
+    let Some(broker) = RabbitMq::start(1).await else {
+        return;
+    };
+    let Some(deployment) = Deployment::start_with(&broker, "ingest-cut-off").await else {
+        return;
+    };
+    let ingest = deployment.start_ingest();
+    ingest.await_ready().await;
+    let (_, token) = deployment.create_token().await;
+    wait_for_status(&ingest, &token, 202).await;
+
+    // Meanwhile, other processes could close the contest and call it final.
+    broker.pause(0);
+    deployment.s3.kill();
+    tokio::time::sleep(2 * MAX_GATES_AGE).await;
+    broker.resume(0);
+
+    let resumed = Instant::now();
+    while resumed.elapsed() < 2 * MAX_GATES_AGE {
+        cast(&ingest, &token, &[503]).await;
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    let (status, ready) = read_readiness(&ingest).await;
+    assert!(
+        status == 503 && ready["not_ready"]["contests"].is_string(),
+        "{ready}"
+    );
+
+    deployment.s3.restart().await;
+    ingest.await_ready().await;
+    wait_for_status(&ingest, &token, 202).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

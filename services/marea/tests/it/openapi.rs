@@ -19,7 +19,7 @@ fn ephemeral() -> (tempfile::TempDir, Up) {
 }
 
 #[test]
-#[ignore = "servers"]
+#[ignore = "long"]
 fn schemathesis_finds_nothing() {
     let Some([program]) = testkit::find_programs(["schemathesis"]) else {
         return;

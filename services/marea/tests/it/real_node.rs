@@ -31,7 +31,7 @@ use crate::program::{Ran, command};
 const PATIENCE: Duration = Duration::from_secs(300);
 
 #[test]
-#[ignore = "servers"]
+#[ignore = "long"]
 fn plain_commands_run_in_stock_images() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;

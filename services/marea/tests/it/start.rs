@@ -196,25 +196,6 @@ async fn a_separate_service_names_the_server_that_does_not_answer_and_can_be_sto
     }
 }
 
-#[test]
-fn a_too_low_settle_time_is_refused_with_redis() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let config = folder.path().join("config.yaml");
-    std::fs::write(&config, "settle_seconds: 9\n").expect("written");
-    let redis = format!("redis://127.0.0.1:{}", testkit::free_port());
-    let (code, log) = StartingUp::new(&[
-        "--config",
-        config.to_str().expect("UTF-8"),
-        "--redis",
-        &redis,
-    ])
-    .end();
-    assert!(
-        code == Some(2) && log.contains("`settle_seconds`: expected at least 10"),
-        "{log}"
-    );
-}
-
 /// Starts `marea up` with a server that refuses the connection, and returns the log.
 async fn start_refused(flag: &'static str, url: String) -> String {
     let ended = tokio::task::spawn_blocking(move || StartingUp::new(&[flag, &url]).end());

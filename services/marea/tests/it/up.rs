@@ -383,7 +383,8 @@ fn an_idle_process_is_small() {
     let Some(kibibytes) = up.read_memory() else {
         return;
     };
-    assert!((1..=15 << 10).contains(&kibibytes), "{kibibytes} KiB");
+    // 14 to 15.2 MiB, depending on how many threads have started.
+    assert!((1..=16 << 10).contains(&kibibytes), "{kibibytes} KiB");
 }
 
 #[test]

@@ -2,13 +2,13 @@
 
 use std::collections::HashMap;
 
-use ballots::{BallotLog, LedgerSums};
+use ballots::{Ledger, LedgerSums};
 use contests::audit::{AcceptedCount, ComparedCount};
 use jiff::Timestamp;
 
 /// Finds out how many ballots of each count the ledger has.
 pub(super) async fn compare_counts(
-    ballots: &dyn BallotLog,
+    ballots: &dyn Ledger,
     contest: &str,
     counts: &[AcceptedCount],
     ledger: &LedgerSums,

@@ -19,6 +19,8 @@ pub(super) struct CheckedBatch<'a> {
     pub(super) definition: Option<Arc<Definition>>,
     /// Positions of invalid ballots, in ascending order.
     pub(super) dead: Vec<usize>,
+    /// True if the seal of its round shuts it out.
+    pub(super) is_late: bool,
     /// Fault of the first invalid ballot.
     reason: String,
 }
@@ -56,6 +58,7 @@ impl BatchCounter {
                 batch,
                 definition: None,
                 dead,
+                is_late: false,
                 reason,
             }));
         };
@@ -79,6 +82,7 @@ impl BatchCounter {
             batch,
             definition: Some(definition),
             dead,
+            is_late: false,
             reason,
         }))
     }

@@ -183,8 +183,7 @@ impl BatchCounter {
                 .stores
                 .ballots
                 .find_entry(&entry.contest, batch)
-                .await?
-                .map(|stored| stored.entry);
+                .await?;
             let Some(counted) = stored.as_ref().or_else(|| {
                 unwritten
                     .iter()
@@ -229,14 +228,14 @@ impl BatchCounter {
     }
 
     /// Returns the values of all counted ballots of a batch, if best values need them. Drops those of `rows` that cannot
-    /// be struck: they were marked as over the limit after the search, or `retention` is deleting their batch.
+    /// be struck: `retention` has deleted their batch since the search.
     async fn read_batch_if_needed(
         &self,
         definition: &Definition,
         entry: &LedgerEntry,
         rows: &mut Vec<LoggedBallot>,
     ) -> Result<Vec<Vec<FieldValue<'static>>>, RulingError> {
-        if entry.over_limit == 0 && !CountedBatch::needs_ballots(definition) {
+        if !CountedBatch::needs_ballots(definition) {
             return Ok(vec![]);
         }
 

@@ -1,15 +1,15 @@
 //! Writes the supplements that a round lacks, in one pass over its ledger.
 
-use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
-    sync::Arc,
-};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use ballots::{LoggedBallot, StoredEntry};
+use ballots::LoggedBallot;
 use contests::{
-    Definition, LedgerEntry,
-    catch_up::{Addition, CountedBallot, Coverage, RevisionSurvey, Supplement, share_id_prefix},
-    standings::Counts,
+    Definition, Increment, LedgerEntry,
+    catch_up::{
+        Addition, CountedBallot, CountedRows, Coverage, Cut, RevisionSurvey, Supplement,
+        share_id_prefix,
+    },
+    definition::Tally,
     strike::Ruling,
 };
 use futures::TryStreamExt as _;
@@ -27,16 +27,16 @@ const MAX_PAGE_INCREMENTS: usize = 10_000;
 /// Consecutive entries of the ledger. An entry is on the same page as its supplements.
 #[derive(Default)]
 struct LedgerPage {
-    entries: Vec<StoredEntry>,
+    entries: Vec<LedgerEntry>,
     ballots: u64,
     increments: usize,
 }
 
 impl LedgerPage {
-    fn add(&mut self, stored: StoredEntry) {
-        self.ballots += stored.entry.counted;
-        self.increments += stored.entry.increments.len();
-        self.entries.push(stored);
+    fn add(&mut self, entry: LedgerEntry) {
+        self.ballots += entry.counted;
+        self.increments += entry.increments.len();
+        self.entries.push(entry);
     }
 
     fn ends_before(&self, next: Uuid) -> bool {
@@ -47,7 +47,7 @@ impl LedgerPage {
             && self
                 .entries
                 .last()
-                .is_some_and(|last| !share_id_prefix(last.entry.batch, next))
+                .is_some_and(|last| !share_id_prefix(last.batch, next))
     }
 }
 
@@ -56,8 +56,9 @@ pub(super) struct CatchUpPass<'a> {
     counter: &'a BatchCounter,
     definition: &'a Definition,
     log_name: String,
-    /// Counts at its beginning.
-    counts: Arc<Counts>,
+    /// Struck ballots at its beginning, by batch.
+    struck: BTreeMap<Uuid, BTreeSet<String>>,
+    needs_survey: bool,
     /// Supplements that wait to be written together, and the number of their increments.
     unwritten: Vec<LedgerEntry>,
     unwritten_increments: usize,
@@ -77,7 +78,8 @@ impl<'a> CatchUpPass<'a> {
             counter,
             definition,
             log_name,
-            counts,
+            struck: counts.group_struck(),
+            needs_survey: counts.count_unsurveyed() > 0,
             unwritten: vec![],
             unwritten_increments: 0,
             written: 0,
@@ -89,7 +91,7 @@ impl<'a> CatchUpPass<'a> {
     pub(super) async fn run(mut self, coverage: &Coverage) -> Result<u64, StoreError> {
         self.survey_if_needed().await?;
 
-        if coverage.missing.is_empty() {
+        if coverage.missing.is_empty() && coverage.recounts.is_empty() {
             for (batch, struck) in &coverage.untraced {
                 self.trace_strikes(*batch, struck).await?;
             }
@@ -102,7 +104,7 @@ impl<'a> CatchUpPass<'a> {
 
     /// Counts the ballots of earlier versions by revision.
     pub(super) async fn survey_if_needed(&self) -> Result<(), StoreError> {
-        if self.counts.count_unsurveyed() == 0 {
+        if !self.needs_survey {
             return Ok(());
         }
 
@@ -112,18 +114,19 @@ impl<'a> CatchUpPass<'a> {
             .stores
             .ballots
             .stream_entries(&self.log_name, None);
-        while let Some(stored) = entries.try_next().await? {
-            survey.add_entry(&stored.entry);
+        while let Some(entry) = entries.try_next().await? {
+            survey.add_entry(&entry);
         }
 
         self.counter
-            .count_supplements(survey.finish().as_slice())
+            .count_supplements(Vec::from_iter(survey.finish()))
             .await
             .map(drop)
     }
 
     async fn supplement_ledger(&mut self, coverage: &Coverage) -> Result<(), StoreError> {
-        let struck = self.counts.group_struck();
+        let struck = std::mem::take(&mut self.struck);
+        let mut check = None;
         let mut page = LedgerPage::default();
         let mut entries = self
             .counter
@@ -131,14 +134,26 @@ impl<'a> CatchUpPass<'a> {
             .ballots
             .stream_entries(&self.log_name, None);
 
-        while let Some(stored) = entries.try_next().await? {
-            if page.ends_before(stored.entry.batch) {
+        while let Some(entry) = entries.try_next().await? {
+            if page.ends_before(entry.batch) {
                 self.supplement_page(std::mem::take(&mut page), coverage, &struck)
                     .await?;
             }
-            page.add(stored);
+            check.get_or_insert_with(|| {
+                let checks = coverage
+                    .recounts
+                    .iter()
+                    .map(|tally| Cut::confirm_check(tally));
+                entry.create_note(checks.collect())
+            });
+            page.add(entry);
         }
-        self.supplement_page(page, coverage, &struck).await
+        self.supplement_page(page, coverage, &struck).await?;
+
+        match check {
+            Some(note) if coverage.missing.is_empty() => self.store(note).await,
+            _ => Ok(()),
+        }
     }
 
     async fn supplement_page(
@@ -147,34 +162,27 @@ impl<'a> CatchUpPass<'a> {
         coverage: &Coverage,
         struck: &BTreeMap<Uuid, BTreeSet<String>>,
     ) -> Result<(), StoreError> {
-        let by_id: HashMap<Uuid, &StoredEntry> = page
-            .entries
-            .iter()
-            .map(|one| (one.entry.batch, one))
-            .collect();
+        // A recount builds on the supplement of a late tally.
+        if coverage.missing.is_empty() {
+            return self.recount_page(page, &coverage.recounts, struck).await;
+        }
+
+        let stored = HashSet::<Uuid>::from_iter(page.entries.iter().map(|entry| entry.batch));
         let mut sources = Vec::new();
         let mut wanted: BTreeMap<_, Vec<&LedgerEntry>> = BTreeMap::new();
 
         for source in page
             .entries
             .iter()
-            .map(|stored| &stored.entry)
             .filter(|entry| entry.count_ballots() > 0)
         {
             for addition in coverage.missing.get(&source.revision).into_iter().flatten() {
-                match by_id.get(&addition.name_entry(source.batch)) {
-                    // Its writer may have crashed before it reached the counters.
-                    Some(stored) if stored.durable_generation == 0 => {
-                        self.store(stored.entry.clone()).await?
-                    }
-                    Some(_) => {}
-                    None => {
-                        wanted
-                            .entry((source.revision, addition))
-                            .or_default()
-                            .push(source);
-                        sources.push(source);
-                    }
+                if !stored.contains(&addition.name_entry(source.batch)) {
+                    wanted
+                        .entry((source.revision, addition))
+                        .or_default()
+                        .push(source);
+                    sources.push(source);
                 }
             }
         }
@@ -224,15 +232,120 @@ impl<'a> CatchUpPass<'a> {
         self.flush().await
     }
 
-    /// Notes what the struck ballots of a batch have added to late tallies.
+    /// Gives rows to the ballots that a lower limit has cut from these tallies.
+    async fn recount_page(
+        &mut self,
+        page: LedgerPage,
+        tallies: &BTreeSet<String>,
+        struck: &BTreeMap<Uuid, BTreeSet<String>>,
+    ) -> Result<(), StoreError> {
+        let by_id =
+            HashMap::<_, _>::from_iter(page.entries.iter().map(|entry| (entry.batch, entry)));
+        let mut cut = Vec::new();
+        for source in page
+            .entries
+            .iter()
+            .filter(|entry| entry.count_ballots() > 0)
+        {
+            for tally in tallies
+                .iter()
+                .filter_map(|name| self.definition.find_tally(name))
+            {
+                let rows = CountedRows::collect(tally, source, |id| by_id.get(&id).copied());
+                if rows.needs_recount() {
+                    cut.push((tally, rows));
+                }
+            }
+        }
+        if cut.is_empty() {
+            return Ok(());
+        }
+
+        let mut sources = Vec::from_iter(cut.iter().map(|(_, rows)| rows.source()));
+        sources.dedup_by_key(|source| source.batch);
+        let BatchCounter {
+            stores,
+            definitions,
+            key_limits,
+            ..
+        } = self.counter;
+        let logged = stores
+            .ballots
+            .read_counted(&self.log_name, &sources)
+            .await?;
+        let ballots = group_ballots(self.definition, &logged);
+
+        for (tally, rows) in cut {
+            let source = rows.source();
+            let Some(earlier) = definitions
+                .read_definition(&self.log_name, source.revision)
+                .await?
+            else {
+                continue;
+            };
+            let supplement = Supplement::new(Addition::rows_of(tally), self.definition, &earlier);
+            let ballots = ballots.get(&source.batch).map_or(&[][..], Vec::as_slice);
+
+            let mut entry = rows.begin_recount(&supplement, ballots);
+            key_limits
+                .limit_keys(supplement.definition(), &mut entry)
+                .await?;
+            rows.finish_recount(&mut entry);
+            if let Some(struck) = struck.get(&source.batch) {
+                entry.add_rulings(rows.trace_strikes(&supplement, &entry, ballots, struck));
+            }
+            self.store(entry).await?;
+        }
+        self.flush().await
+    }
+
+    /// Returns what the struck ballots of a batch have added to its recounts of a tally. A later recount traces them itself.
+    async fn trace_recounts(
+        &self,
+        source: &LedgerEntry,
+        earlier: &Definition,
+        tally: &Tally,
+        struck: &BTreeSet<String>,
+    ) -> Result<Vec<Increment>, StoreError> {
+        let log = &self.counter.stores.ballots;
+        let late = Addition::Tally(tally.name.clone()).name_entry(source.batch);
+        let mut entries = Vec::from_iter(log.find_entry(&self.log_name, late).await?);
+        for number in 0.. {
+            let id = CountedRows::name_recount(source.batch, &tally.name, number);
+            match log.find_entry(&self.log_name, id).await? {
+                Some(recount) => entries.push(recount),
+                None => break,
+            }
+        }
+
+        let rows = CountedRows::collect(tally, source, |id| {
+            entries.iter().find(|one| one.batch == id)
+        });
+        let addition = Addition::rows_of(tally);
+        let mut increments = addition.confirm_strikes(struck);
+        if rows.list_recounts().is_empty() {
+            return Ok(increments);
+        }
+
+        let logged = log.read_counted(&self.log_name, &[source]).await?;
+        let ballots = group_ballots(self.definition, &logged)
+            .remove(&source.batch)
+            .unwrap_or_default();
+        let supplement = Supplement::new(addition, self.definition, earlier);
+        for recount in rows.list_recounts() {
+            increments.extend(rows.trace_strikes(&supplement, recount, &ballots, struck));
+        }
+        Ok(increments)
+    }
+
+    /// Notes what the struck ballots of a batch have added to late tallies and recounts.
     async fn trace_strikes(
         &mut self,
         batch: Uuid,
         struck: &BTreeMap<Addition, BTreeSet<String>>,
     ) -> Result<(), StoreError> {
         let log = &self.counter.stores.ballots;
-        let Some(StoredEntry { entry: source, .. }) = log.find_entry(&self.log_name, batch).await?
-        else {
+        let Some(source) = log.find_entry(&self.log_name, batch).await? else {
             return Ok(());
         };
         let Some(earlier) = self
@@ -246,8 +359,18 @@ impl<'a> CatchUpPass<'a> {
 
         let mut increments = Vec::new();
         for (addition, struck) in struck {
+            if let Addition::Rows(name, _) = addition
+                && let Some(tally) = self.definition.find_tally(name)
+            {
+                increments.extend(
+                    self.trace_recounts(&source, &earlier, tally, struck)
+                        .await?,
+                );
+                continue;
+            }
+
             // Without a supplement, the strike's own entry has all effects.
-            let Some(stored) = log
+            let Some(entry) = log
                 .find_entry(&self.log_name, addition.name_entry(batch))
                 .await?
             else {
@@ -262,7 +385,7 @@ impl<'a> CatchUpPass<'a> {
                 .remove(&batch)
                 .unwrap_or_default();
             let supplement = Supplement::new(addition.clone(), self.definition, &earlier);
-            increments.extend(supplement.trace_strikes(batch, &stored.entry, &ballots, struck));
+            increments.extend(supplement.trace_strikes(batch, &entry, &ballots, struck));
         }
         self.store(source.create_note(increments)).await
     }
@@ -282,7 +405,7 @@ impl<'a> CatchUpPass<'a> {
         self.unwritten_increments = 0;
         self.written += self
             .counter
-            .count_supplements(&std::mem::take(&mut self.unwritten))
+            .count_supplements(std::mem::take(&mut self.unwritten))
             .await?;
         Ok(())
     }

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use ballots::{BallotLog, InFlightReport};
+use ballots::{Coordination, InFlightReport};
 use messaging::Bus;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
@@ -43,7 +43,7 @@ pub(crate) type Reports = BTreeMap<Uuid, InFlightReport>;
 
 /// The processes that count ballots, including this one. Reads their reports.
 pub(crate) struct CountingProcesses {
-    ballots: Arc<dyn BallotLog>,
+    ballots: Arc<dyn Coordination>,
     bus: Arc<dyn Bus>,
     in_flight: Arc<InFlightTracker>,
     /// Id of this process in reports and markers.
@@ -127,13 +127,13 @@ pub(super) fn have_same_processes(before: &Reports, now: &Reports) -> bool {
 
 impl CountingProcesses {
     pub(crate) fn new(
-        ballots: &Arc<dyn BallotLog>,
+        ballots: Arc<dyn Coordination>,
         bus: &Arc<dyn Bus>,
         in_flight: &Arc<InFlightTracker>,
         gone_after: Duration,
     ) -> Self {
         Self {
-            ballots: ballots.clone(),
+            ballots,
             bus: bus.clone(),
             in_flight: in_flight.clone(),
             own_id: Uuid::now_v7(),

@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use ballots::{BallotLog, InFlightReport};
+use ballots::{BallotStore, InFlightReport};
 use messaging::Bus;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
@@ -25,7 +25,7 @@ const CLEANUP_PAUSE: Duration = Duration::from_secs(1);
 
 /// Publishes the reports of this process, and removes those of processes that are gone.
 pub(crate) struct ReportPublisher {
-    pub(crate) ballots: Arc<dyn BallotLog>,
+    pub(crate) ballots: Arc<dyn BallotStore>,
     pub(crate) bus: Arc<dyn Bus>,
     pub(crate) in_flight: Arc<InFlightTracker>,
     pub(crate) processes: Arc<CountingProcesses>,
@@ -98,7 +98,7 @@ impl ReportPublisher {
         self.stop_reporting().await;
     }
 
-    /// Removes the last report, unless postponed batches are left.
+    /// Removes the last report, unless this process knows something that the others must wait for.
     async fn stop_reporting(&self) {
         self.forget_counted_batches().await;
         self.in_flight.set_consuming(false);
@@ -111,6 +111,12 @@ impl ReportPublisher {
                 ?contests,
                 "stopping with postponed batches; audits settle later"
             );
+            return;
+        }
+
+        if self.processes.create_report(0).stale_gates.is_some() {
+            // The ingest that has sent the warning relies on it, and may be unable to repeat it.
+            tracing::info!("stopping while an ingest cannot read gates; audits settle later");
             return;
         }
 

@@ -5,15 +5,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use contests::audit::Signal;
+use contests::{audit::Signal, gate::WARNING_TIME};
 use jiff::Timestamp;
 use messaging::Message;
 use uuid::Uuid;
 
 /// Time for which reports contain a marker. A proof of completeness takes a few seconds at most.
 const MARKER_VALIDITY: Duration = Duration::from_secs(60);
-/// Validity of the signal that an ingest cannot read gates. Such an ingest repeats it every 2 s.
-const STALE_GATES_VALIDITY: Duration = Duration::from_secs(10);
 
 /// Returns the signal in a message, if it is one.
 pub(crate) fn read_signal(message: &Message) -> Option<Signal> {
@@ -81,7 +79,7 @@ impl ReceivedSignals {
         self.markers
             .retain(|_, marker| now.duration_since(marker.at) < MARKER_VALIDITY);
         self.stale_gates
-            .retain(|gates| now.duration_since(gates.at) < STALE_GATES_VALIDITY);
+            .retain(|gates| now.duration_since(gates.at) < WARNING_TIME);
     }
 
     /// Returns the highest marker by key.
@@ -92,7 +90,7 @@ impl ReceivedSignals {
             .collect()
     }
 
-    /// Returns the time of the oldest gate data that any ingest has used within [`STALE_GATES_VALIDITY`], because it
+    /// Returns the time of the oldest gate data that any ingest has used within [`WARNING_TIME`], because it
     /// could not read newer data.
     pub(super) fn oldest_gates(&self) -> Option<Timestamp> {
         self.stale_gates.iter().map(|gates| gates.read_at).min()

@@ -26,8 +26,8 @@ use super::{
 };
 use crate::{
     TallyService,
-    audit::Auditor,
     definitions::{CurrentContest, DefinitionCache},
+    standings::StandingsReader,
 };
 
 /// Number of contests that a list reads at the same time.
@@ -44,8 +44,8 @@ pub struct ContestSummary {
     kind: ContestKind,
     /// State; only an `open` contest accepts ballots.
     state: gate::ContestState,
-    /// True if the contest is closed and its standings are known not to change any more. May become true later than
-    /// `final` in the standings, usually within a minute.
+    /// True if the contest is closed and its standings are known not to change any more. If nobody reads the standings,
+    /// that may take a minute.
     r#final: bool,
     /// Revision of the definition.
     revision: String,
@@ -88,7 +88,7 @@ pub struct ContestDetails {
 }
 
 async fn summarize(
-    auditor: &Auditor,
+    standings: &StandingsReader,
     contest: &CurrentContest,
     owners: &Catalog,
 ) -> ContestSummary {
@@ -98,7 +98,7 @@ async fn summarize(
         title: definition.title.clone(),
         kind: definition.kind,
         state: gate.state_at(&definition.open, Timestamp::now()),
-        r#final: auditor.is_known_final(definition, gate).await,
+        r#final: standings.is_known_final(contest).await,
         revision: definition.revision().to_string(),
         owner: owners
             .by_name
@@ -165,7 +165,7 @@ pub async fn list_contests(
                 .iter()
                 .flatten()
                 .filter(|contest| find_role(&caller, contest, &owners).is_some())
-                .map(|contest| summarize(&tally.0.auditor, contest, &owners)),
+                .map(|contest| summarize(&tally.0.standings, contest, &owners)),
         )
         .await,
     ))
@@ -195,7 +195,7 @@ pub async fn show_contest(
 
     let (contest, _) = find_readable(&tally.0.definitions, &caller, &name).await?;
     let summary = summarize(
-        &tally.0.auditor,
+        &tally.0.standings,
         &contest,
         &*tally.0.definitions.read_owners(&[&name]).await?,
     )

@@ -48,7 +48,7 @@ use crate::{TallyService, definitions::CurrentContest, verdicts::judge_by};
         ("contest" = String, Path, description = "Name of the contest."),
         ("id" = Option<String>, Query, description = "Only the ballot with this id.", nullable = false),
         ("voter" = Option<String>, Query, description = "Only ballots of this voter. Not available if voters are hidden.", nullable = false),
-        ("verdict" = Option<String>, Query, description = "Only ballots with this verdict: `counted`, `over_limit`, `replaced`, `struck`, `strike` or `restore`. `outcome=counted` has the same effect, unless the contest has a field `outcome` that lists this value. `fields.outcome=counted` always filters by the field.", nullable = false),
+        ("verdict" = Option<String>, Query, description = "Only ballots with this verdict: `counted`, `over_limit`, `replaced`, `struck`, `late`, `strike` or `restore`. `outcome=counted` has the same effect, unless the contest has a field `outcome` that lists this value. `fields.outcome=counted` always filters by the field.", nullable = false),
         ("since" = Option<String>, Query, description = "Only ballots cast at or after this time (RFC 3339).", nullable = false),
         ("until" = Option<String>, Query, description = "Only ballots cast before this time (RFC 3339).", nullable = false),
         ("of.round" = Option<u32>, Query, description = "Number of a round, from 1. Default: the current one. `round` has the same effect, unless the contest has a field of that name.", nullable = false),
@@ -169,6 +169,9 @@ pub(super) fn explain_search_failure(contest: &str, error: &ballots::Error) -> H
             "cursor",
             "expected the value of `next` from the previous page",
         );
+    }
+    if error.is_migrating() {
+        return store_unavailable(error.clone());
     }
     if error.is_busy() {
         return HttpError::unavailable(

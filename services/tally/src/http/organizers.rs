@@ -11,6 +11,7 @@ use bootstrap::{
 use contests::{
     Audit, Gate, NumberedGate,
     api::{LossCommand, RevealCommand},
+    catch_up::Cut,
     corrections::Corrections,
     jury::Jury,
     standings::{Reveal, StandingsFilter},
@@ -23,7 +24,7 @@ use super::{
     RoundQuery, access::find_readable, contests::read_audit, find_contest, select_round,
     store_unavailable,
 };
-use crate::TallyService;
+use crate::{StoreError, TallyService, definitions::CurrentContest};
 
 /// Show the progress of a jury
 ///
@@ -134,6 +135,9 @@ pub async fn put_reveal(
                     format_phrase(lost, "ballot is", "ballots are")
                 )
             }
+            _ if !data.rank(filter).cut.is_empty() => {
+                "a ranking lacks rows; raise `max_keys`, or accept the loss first".to_owned()
+            }
             _ => "the last ballots are still being counted; try again in a moment".to_owned(),
         };
         return Err(HttpError::conflict("not-final", detail));
@@ -171,7 +175,8 @@ pub async fn put_reveal(
 /// Accept a loss of ballots
 ///
 /// Lets the standings become final without the ballots that the audit reports as `lost` or `unread`. The standings then
-/// name the loss, and the audit log records who accepted it. A further loss must be accepted again.
+/// name the loss, and the audit log records who accepted it. A further loss must be accepted again. The same applies
+/// to the tallies in `cut` of the standings, which lack the rows beyond a limit.
 ///
 /// Needs the scope `admin`, or `contests` for a contest of the token's tenant.
 #[utoipa::path(
@@ -193,20 +198,33 @@ pub async fn put_loss(
     caller: Caller,
     Path(name): Path<String>,
     Query(asked): Query<RoundQuery>,
-    Body(LossCommand { lost }): Body<LossCommand>,
+    Body(command): Body<LossCommand>,
 ) -> Result<Json<Audit>, HttpError> {
     caller.require_organizer()?;
+
+    // Continues if the client stops waiting, because it reads all ids of the round.
+    let accepted = tokio::spawn(accept_loss(tally, caller, name, asked, command)).await;
+    accepted.map_err(|error| store_unavailable(StoreError::from(error)))?
+}
+
+async fn accept_loss(
+    tally: TallyService,
+    caller: Caller,
+    name: String,
+    asked: RoundQuery,
+    LossCommand { lost, cut }: LossCommand,
+) -> Result<Json<Audit>, HttpError> {
     let current = find_contest(&tally.0.definitions, &name).await?;
     require_manager(&tally, &caller, &name).await?;
     let contest = select_round(current, asked.round)?;
-    if lost == 0 {
+    if lost == 0 && cut.is_empty() {
         return Err(HttpError::invalid_parameter(
             "lost",
             "expected the number of lost ballots, from 1",
         ));
     }
 
-    let audit = read_audit(&tally, &contest).await?;
+    let mut audit = read_audit(&tally, &contest).await?;
     let missing = audit.lost + audit.unread;
     if missing != lost {
         let detail = format!(
@@ -215,8 +233,15 @@ pub async fn put_loss(
         );
         return Err(HttpError::conflict("other-loss", detail));
     }
+    accept_cuts(&tally, &caller, &contest, &cut).await?;
+
+    if audit.lost > 0 {
+        let resolved = tally.resolve_lost(&contest.log_name()).await;
+        resolved.map_err(store_unavailable)?;
+        audit.lost = audit.lost.min(read_audit(&tally, &contest).await?.lost);
+    }
     if !audit.needs_decision() {
-        return Ok(Json(audit));
+        return Ok(Json(read_audit(&tally, &contest).await?));
     }
 
     let gate = &contest.gate;
@@ -248,6 +273,33 @@ pub async fn put_loss(
         .await;
 
     Ok(Json(read_audit(&tally, &contest).await?))
+}
+
+/// Accepts the cuts of those of these tallies that have one.
+async fn accept_cuts(
+    tally: &TallyService,
+    caller: &Caller,
+    contest: &CurrentContest,
+    tallies: &[String],
+) -> Result<(), HttpError> {
+    if tallies.is_empty() {
+        return Ok(());
+    }
+
+    let accept = |name: &String, cut: Cut<'_>| tallies.contains(name).then(|| cut.accept())?;
+    let noted = tally.0.standings.catch_up.note_cuts(contest, accept).await;
+    if noted.map_err(store_unavailable)? {
+        let detail = format!(
+            "round {}: rows of {}",
+            contest.gate.round,
+            tallies.join(", ")
+        );
+        let (records, name) = (&tally.0.context.records, &contest.definition.name);
+        caller
+            .record_change(records, "contest.loss_accepted", name, &detail)
+            .await;
+    }
+    Ok(())
 }
 
 pub(super) async fn require_manager(

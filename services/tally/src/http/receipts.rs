@@ -94,8 +94,10 @@ pub async fn show_receipt(
                 Ok(false) => show(Outcome::Counted, &order_values(definition, &row)),
                 Err(_) => show(Outcome::Undecided(link), &[]),
             },
-            Some(_) => show(Outcome::AlreadyVoted, &[]),
-            None => show(Outcome::Undecided(link), &[]),
+            Some(row) if !row.is_late => show(Outcome::AlreadyVoted, &[]),
+            // If the contest is open again, the ballot may have been sent again.
+            Some(_) if find_state(&contest) == ContestState::Closed => show(Outcome::Late, &[]),
+            _ => show(Outcome::Undecided(link), &[]),
         });
     }
 
@@ -118,6 +120,7 @@ pub async fn show_receipt(
         .any(|version| ids.iter().any(|id| version.id == ("", id.as_str())));
 
     Ok(match verdicts {
+        None if is_late(&tally, &contest, &ids).await => show(Outcome::Late, &[]),
         None => show(Outcome::Undecided(link), &[]),
         Some(verdicts) if verdicts.contains(&LogVerdict::OverLimit) && !lacks_seat => {
             show(Outcome::Full, &[])
@@ -137,6 +140,20 @@ pub async fn show_receipt(
             show(Outcome::Counted, own.map_or(&[], |version| &version.values))
         }
     })
+}
+
+/// Returns true if the first ballot of a form is late. The counters do not know such ballots.
+async fn is_late(tally: &TallyService, contest: &CurrentContest, ids: &[String]) -> bool {
+    let (ContestState::Closed, Some(id)) = (find_state(contest), ids.first()) else {
+        return false;
+    };
+    let found = tally
+        .0
+        .stores
+        .ballots
+        .find_decided(&contest.log_name(), id)
+        .await;
+    found.is_ok_and(|row| row.is_some_and(|row| row.is_late))
 }
 
 /// Shows the sheet that the cookie names.

@@ -40,12 +40,12 @@ use crate::{
     TallyService,
     definitions::{CurrentContest, DefinitionCache},
     history::Histories,
-    standings::{StandingsData, StandingsReader},
+    standings::{StandingsData, StandingsReader, StandingsSource},
 };
 
 const MAX_CACHED_STANDINGS: usize = 256;
-/// Maximum size of all cached standings as JSON, in bytes; their events take about as much again. Standings that are
-/// larger than this are cached alone. A contest may have tens of thousands of rows, and each requested part is cached.
+/// Maximum size of all cached standings as JSON, in bytes. Standings that are larger than this are cached alone. A
+/// contest may have tens of thousands of rows, and each requested part is cached.
 const MAX_CACHED_BYTES: usize = 16 << 20;
 
 /// Standings that a client requests.
@@ -130,7 +130,7 @@ pub async fn show_standings(
 /// Encoded standings.
 pub struct EncodedStandings {
     json: Bytes,
-    /// The same as a server-sent event. All streams share its bytes.
+    /// The same as a server-sent event. All streams and `json` share its bytes.
     event: Bytes,
     /// Derived from the content: equal standings have equal tags.
     tag: String,
@@ -148,7 +148,7 @@ pub struct StandingsCache {
 
 struct CachedStandings {
     /// Data that they were made from.
-    data: StandingsData,
+    source: StandingsSource,
     is_concealed: bool,
     body: Arc<EncodedStandings>,
 }
@@ -171,7 +171,7 @@ impl StandingsCache {
     pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
         self.by_request
             .lock()
-            .retain(|_, cached| keep(&cached.data.log_name));
+            .retain(|_, cached| keep(&cached.source.log_name));
     }
 
     async fn encode_standings(
@@ -201,7 +201,7 @@ impl StandingsCache {
 
         let cache = &self.by_request;
         if let Some(cached) = cache.lock().get(request)
-            && cached.data.is_same(&data)
+            && cached.source == data.identify()
             && cached.is_concealed == is_concealed
         {
             return Ok(cached.body.clone());
@@ -218,7 +218,7 @@ impl StandingsCache {
         cache.insert(
             request.clone(),
             CachedStandings {
-                data,
+                source: data.identify(),
                 is_concealed,
                 body: body.clone(),
             },
@@ -259,20 +259,15 @@ impl EncodedStandings {
             history: data.history.as_deref().cloned(),
         };
         let json = serde_json::to_vec(&standings).expect("standings have string keys only");
+        drop(standings);
         let tag = hex::encode(&Sha256::digest(&json)[..12]);
 
         // serde_json writes UTF-8 on one line, as events need it.
-        let event = [
-            b"event: standings\nid: ",
-            tag.as_bytes(),
-            b"\nretry: 1000\ndata: ",
-            &json,
-            b"\n\n",
-        ]
-        .concat();
+        let head = format!("event: standings\nid: {tag}\nretry: 1000\ndata: ");
+        let event = Bytes::from([head.as_bytes(), &json, b"\n\n"].concat());
         Ok(Self {
-            json: json.into(),
-            event: event.into(),
+            json: event.slice(head.len()..head.len() + json.len()),
+            event,
             tag,
             took: data.took + began.elapsed(),
         })

@@ -94,7 +94,9 @@ pub async fn show_strike_state(
         match verdict {
             LogVerdict::Counted => state.counted += 1,
             LogVerdict::Struck => state.struck += 1,
-            LogVerdict::OverLimit | LogVerdict::Replaced => state.not_counted += 1,
+            LogVerdict::OverLimit | LogVerdict::Replaced | LogVerdict::Late => {
+                state.not_counted += 1
+            }
             LogVerdict::Ruling(_) => {}
         }
     }

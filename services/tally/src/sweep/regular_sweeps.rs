@@ -43,12 +43,10 @@ impl RegularSweeps {
         let incarnation = sweeper.stores.counters.read_incarnation().await?;
         if *self.incarnation.get_or_insert_with(|| incarnation.clone()) != incarnation {
             tracing::warn!(
-                "a server of the counters was replaced; applying all ledger entries again that are not durable"
+                "a server of the counters was replaced; comparing all counters with the ledger"
             );
-            // If some entries were read too long ago to be counted, the next check sweeps again.
-            if !sweeper.sweep(SweepScope::AfterLoss).await?.late {
-                self.incarnation = Some(incarnation);
-            }
+            sweeper.sweep(SweepScope::AfterLoss).await?;
+            self.incarnation = Some(incarnation);
             return Ok(());
         }
 
@@ -57,8 +55,7 @@ impl RegularSweeps {
             return Ok(());
         }
 
-        let claim = if is_requested { None } else { Some(self.every) };
-        let swept = sweeper.sweep(SweepScope::Due { claim }).await;
+        let swept = sweeper.sweep(SweepScope::Due).await;
         self.next = Instant::now() + self.every;
         swept.map(drop)
     }

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use ballots::{BallotLog, embedded::EmbeddedBallots, mongo::MongoBallots};
+use ballots::{BallotStore, embedded::EmbeddedBallots, mongo::MongoBallots};
 use contests::{Audit, Batch, batch::EVENT_TYPE};
 use counters::EmbeddedCounterStore;
 use embedded::Database;
@@ -76,7 +76,7 @@ impl BrokerHarness {
         Self::with_log(url, database, Arc::new(log)).await
     }
 
-    async fn with_log(url: &str, database: Database, ballots: Arc<dyn BallotLog>) -> Self {
+    async fn with_log(url: &str, database: Database, ballots: Arc<dyn BallotStore>) -> Self {
         // Each further group costs several quorum queues. If tests share a process, the groups may be fixed already.
         let _ = set_ballot_groups(&[]);
         let counters = Arc::new(

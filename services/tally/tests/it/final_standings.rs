@@ -5,7 +5,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use contests::{Gate, audit::Signal, batch::EVENT_TYPE, gate::GateStep};
+use contests::{
+    Gate,
+    audit::Signal,
+    batch::EVENT_TYPE,
+    gate::{GateStep, WARNING_TIME},
+};
 use jiff::{SignedDuration, Timestamp};
 use messaging::{Message, Route, topology::VOTES};
 use tokio_util::sync::CancellationToken;
@@ -13,9 +18,10 @@ use uuid::Uuid;
 
 use crate::{
     flaky_log::FlakyLog,
-    harness::{FIRST_AUDIT_TIMEOUT, Harness, LONG, definition, expect_counted, mark_if_late},
+    harness::{FIRST_AUDIT_TIMEOUT, Harness, Kind, LONG, definition, expect_counted, mark_if_late},
     http::Served,
     queues::start_counting,
+    seals::{await_standings, close_with_a_ballot, read, start_replica},
     settled::is_settled,
 };
 
@@ -87,7 +93,7 @@ async fn standings_become_final_some_seconds_after_the_close() {
     .expect("an audit sees it");
     let state = standing().await;
     assert!(state.status.settled && state.is_final);
-    // After a new ballot, the standings are no longer final.
+    // Only an ingest that cannot read gates builds a batch after the seal. It has answered 202, so the ballot counts.
     expect_counted(
         &harness
             .new_counter()
@@ -106,82 +112,71 @@ async fn standings_become_final_some_seconds_after_the_close() {
     .expect("it is counted, and not final");
 }
 
-/// An ingest that cannot read gates does not know of the close, and still accepts ballots.
+/// Warns like an ingest that cannot read gates. That one does not know of a close, and still accepts ballots.
+async fn report_stale_gates(harness: &Harness) {
+    let signal = Signal::StaleGates {
+        sender: Uuid::from_u128(5),
+        read_at: Timestamp::now() - SignedDuration::from_mins(1),
+    };
+    let message = Message::binary(
+        Signal::EVENT_TYPE,
+        Uuid::now_v7().to_string(),
+        &signal.to_subject(),
+        Timestamp::now(),
+        bytes::Bytes::new(),
+    );
+    let bus = &harness.context.bus;
+    let published = bus.publish(&Route::Queue(&VOTES), message).await;
+    published.expect("confirmed");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn standings_are_not_final_while_an_ingest_does_not_know_of_the_close() {
     let harness = Harness::embedded("").await;
     let stop = CancellationToken::new();
-    let (tally, config, ended) = (harness.tally.clone(), harness.config.clone(), stop.clone());
-    let counting = tokio::spawn(async move { tally::run_counting(&tally, &config, ended).await });
-    for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
-        expect_counted(&harness.new_counter().count_batches(&[batch]).await);
-    }
-    let gate = Gate {
-        steps: vec![GateStep {
-            open: false,
-            at: Timestamp::now(),
-        }],
-        ..Gate::default()
-    };
-    let close = |stored: &mut Gate| {
-        *stored = gate.clone();
-        Ok::<_, String>(())
-    };
-    harness
-        .context
-        .contest_records()
-        .change_gate(&harness.contest.name, close)
-        .await
-        .expect("changed");
-    let report_stale_gates = async || {
-        let read_at = Timestamp::now() - SignedDuration::from_mins(1);
-        let (signal, id) = (
-            Signal::StaleGates {
-                sender: Uuid::from_u128(5),
-                read_at,
-            },
-            Uuid::now_v7(),
-        );
-        let message = Message::binary(
-            Signal::EVENT_TYPE,
-            id.to_string(),
-            &signal.to_subject(),
-            Timestamp::now(),
-            bytes::Bytes::new(),
-        );
-        harness
-            .context
-            .bus
-            .publish(&Route::Queue(&VOTES), message)
-            .await
-            .expect("confirmed");
-    };
-    let standing = async || {
-        harness
-            .tally
-            .read_standings_data(Arc::new(harness.contest.clone()), &gate)
-            .await
-            .expect("standings")
-    };
+    let counting = start_counting(&harness, &stop);
+    let (gate, _) = close_with_a_ballot(&harness).await;
+
     for _ in 0..8 {
-        report_stale_gates().await;
-        assert!(
-            !standing().await.is_final,
-            "an ingest does not know of the close"
-        );
+        report_stale_gates(&harness).await;
+        assert!(!read(&harness, &harness.tally, &gate).await.r#final);
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    testkit::until("they are final", LONG, async || {
-        if standing().await.is_final {
-            Ok(())
-        } else {
-            Err("not yet")
-        }
-    })
-    .await
-    .expect("the ingest reads gates again, or is gone");
+
+    // The ingest reads gates again, or is gone.
+    await_standings(&harness, &gate, |standings| standings.r#final).await;
     stop.cancel();
     counting.await.expect("no panic");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
+async fn the_warning_of_an_ingest_outlasts_the_process_that_has_received_it() {
+    let Some(harness) = Harness::new(Kind::Real, "").await else {
+        return;
+    };
+    let stop = CancellationToken::new();
+    let counting = start_counting(&harness, &stop);
+    let (gate, _) = close_with_a_ballot(&harness).await;
+
+    let is_warned = async || {
+        report_stale_gates(&harness).await;
+        let reports = harness.stores.ballots.list_reports().await;
+        let found = reports.iter().flatten().find_map(|one| one.stale_gates);
+        found.ok_or("not yet")
+    };
+    testkit::until("it has the warning", LONG, is_warned)
+        .await
+        .expect("success");
+    stop.cancel();
+    counting.await.expect("no panic");
+
+    let successor = start_replica(&harness);
+    let stopped = Instant::now();
+    while stopped.elapsed() < WARNING_TIME {
+        assert!(!read(&harness, &successor, &gate).await.r#final);
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
 }
 
 /// A restarted process must prove again that the ledger is complete, while other contests keep the queues busy.
@@ -263,9 +258,9 @@ async fn standings_are_final_after_a_restart_while_another_contest_is_busy() {
     counting.await.expect("no panic");
 }
 
-/// Batches may arrive after the standings became final, for example requeued dead letters.
+/// Some batches count even after the standings became final, for example rulings.
 #[tokio::test(flavor = "multi_thread")]
-async fn standings_become_final_again_after_late_batches() {
+async fn standings_become_final_again_after_a_batch_that_counts() {
     let harness = Harness::embedded("").await;
     let gate = Gate {
         steps: vec![GateStep {
@@ -302,8 +297,8 @@ async fn standings_become_final_again_after_late_batches() {
         .change_gate(&harness.contest.name, close)
         .await
         .expect("changed");
-    // Each pass counts two batches: one with a ballot, and a beat.
-    for version in [2, 4] {
+    // Each pass counts two batches: one with a ballot, and a beat. The second beat is late.
+    for version in [2, 3] {
         for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
             expect_counted(&harness.new_counter().count_batches(&[batch]).await);
         }

@@ -1,17 +1,14 @@
 //! A ballot log whose calls a test can refuse or block, or let panic.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::HashMap, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use ballots::{
-    BallotCounts, BallotLog, Error, InFlightReport, IncomingBatch, KeyDigest, LedgerContest,
-    LedgerSums, LogPage, LogQuery, StoredEntry,
+    BallotCounts, BallotLog, BallotStore, Coordination, Error, InFlightReport, IncomingBatch,
+    KeyDigest, KeyRegistry, Ledger, LedgerContest, LedgerSums, LogPage, LogQuery, StoredEntry,
+    UnfinishedBatch,
 };
-use contests::{BallotVerdict, LedgerEntry};
+use contests::{BallotVerdict, EntryNumbers, LedgerEntry, seal::Seal};
 use futures::stream::BoxStream;
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -20,7 +17,7 @@ use uuid::Uuid;
 
 /// Refuses or blocks calls, and counts them.
 pub struct FlakyLog {
-    inner: Arc<dyn BallotLog>,
+    inner: Arc<dyn BallotStore>,
     state: Mutex<State>,
     blocked: watch::Sender<Option<&'static str>>,
 }
@@ -35,7 +32,7 @@ struct State {
 }
 
 impl FlakyLog {
-    pub fn new(inner: Arc<dyn BallotLog>) -> Arc<Self> {
+    pub fn new(inner: Arc<dyn BallotStore>) -> Arc<Self> {
         Arc::new(Self {
             inner,
             state: Mutex::default(),
@@ -107,119 +104,6 @@ impl BallotLog for FlakyLog {
         self.inner.log_batches(batches).await
     }
 
-    async fn register_keys(
-        &self,
-        contest: &str,
-        tally: &str,
-        from: usize,
-        keys: &[KeyDigest],
-    ) -> Result<Vec<KeyDigest>, Error> {
-        self.check_call("register_keys", contest)?;
-        self.inner.register_keys(contest, tally, from, keys).await
-    }
-
-    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error> {
-        self.check_call("delete_round", contest)?;
-        self.blocked
-            .subscribe()
-            .wait_for(|blocked| *blocked != Some("delete_round"))
-            .await
-            .expect("the sender lives");
-
-        if self.state.lock().endless_round.as_deref() == Some(contest) {
-            tokio::time::sleep(time).await;
-            return Ok(false);
-        }
-        self.inner.delete_round(contest, time).await
-    }
-
-    async fn forget_voter(
-        &self,
-        contest: &str,
-        voter: &contests::forgetting::Forgetting,
-    ) -> Result<u64, Error> {
-        self.check_call("forget_voter", contest)?;
-        self.inner.forget_voter(contest, voter).await
-    }
-
-    async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
-        self.check_call("replace_increments", &entry.contest)?;
-        self.inner.replace_increments(entry).await
-    }
-
-    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
-        self.check_call("has_keys", contest)?;
-        self.inner.has_keys(contest, tally).await
-    }
-
-    async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
-        self.blocked
-            .subscribe()
-            .wait_for(|blocked| *blocked != Some("write_entries"))
-            .await
-            .expect("the sender lives");
-        self.inner.write_entries(entries).await
-    }
-
-    fn stream_entries<'a>(
-        &'a self,
-        contest: &str,
-        after: Option<Uuid>,
-    ) -> BoxStream<'a, Result<StoredEntry, Error>> {
-        self.inner.stream_entries(contest, after)
-    }
-
-    async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<StoredEntry>, Error> {
-        self.inner.find_entry(contest, batch).await
-    }
-
-    fn stream_entries_by_durable_generation<'a>(
-        &'a self,
-        contest: &str,
-        generation: u32,
-        before: Timestamp,
-    ) -> BoxStream<'a, Result<LedgerEntry, Error>> {
-        self.inner
-            .stream_entries_by_durable_generation(contest, generation, before)
-    }
-
-    async fn mark_durable(
-        &self,
-        contest: &str,
-        generation: u32,
-        batches: &[Uuid],
-    ) -> Result<(), Error> {
-        self.inner.mark_durable(contest, generation, batches).await
-    }
-
-    async fn register_entries(&self, entries: &[LedgerEntry]) -> Result<(), Error> {
-        self.inner.register_entries(entries).await
-    }
-
-    async fn count_durable_entries(
-        &self,
-        contest: &str,
-        generation: u32,
-    ) -> Result<BTreeMap<u16, u64>, Error> {
-        self.check_call("count_durable_entries", contest)?;
-        self.inner.count_durable_entries(contest, generation).await
-    }
-
-    async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error> {
-        self.check_call("list_contests", "")?;
-        self.inner.list_contests().await
-    }
-
-    async fn start_generation(&self, contest: &str, from: u32) -> Result<bool, Error> {
-        self.check_call("start_generation", contest)?;
-        self.blocked
-            .subscribe()
-            .wait_for(|blocked| *blocked != Some("start_generation"))
-            .await
-            .expect("the sender lives");
-        self.inner.start_generation(contest, from).await
-    }
-
     async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error> {
         self.inner.query_log(contest, query).await
     }
@@ -244,6 +128,65 @@ impl BallotLog for FlakyLog {
         self.inner.count_ballots(contest).await
     }
 
+    async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
+        self.inner.delete_expired(contest, before).await
+    }
+
+    async fn delete_expired_places(&self, contest: &str) -> Result<(), Error> {
+        self.inner.delete_expired_places(contest).await
+    }
+
+    async fn list_unfinished(&self, contest: &str) -> Result<Vec<UnfinishedBatch>, Error> {
+        self.inner.list_unfinished(contest).await
+    }
+
+    async fn forget_voter(
+        &self,
+        contest: &str,
+        voter: &contests::forgetting::Forgetting,
+    ) -> Result<u64, Error> {
+        self.check_call("forget_voter", contest)?;
+        self.inner.forget_voter(contest, voter).await
+    }
+}
+
+#[async_trait]
+impl Ledger for FlakyLog {
+    async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
+        self.blocked
+            .subscribe()
+            .wait_for(|blocked| *blocked != Some("write_entries"))
+            .await
+            .expect("the sender lives");
+        self.inner.write_entries(entries).await
+    }
+
+    fn stream_entries<'a>(
+        &'a self,
+        contest: &str,
+        after: Option<Uuid>,
+    ) -> BoxStream<'a, Result<LedgerEntry, Error>> {
+        self.inner.stream_entries(contest, after)
+    }
+
+    fn stream_numbered<'a>(
+        &'a self,
+        contest: &str,
+        producer: Uuid,
+        numbers: RangeInclusive<u64>,
+    ) -> BoxStream<'a, Result<LedgerEntry, Error>> {
+        self.inner.stream_numbered(contest, producer, numbers)
+    }
+
+    async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<LedgerEntry>, Error> {
+        self.inner.find_entry(contest, batch).await
+    }
+
+    async fn list_numbers(&self, contest: &str) -> Result<EntryNumbers, Error> {
+        self.check_call("list_numbers", contest)?;
+        self.inner.list_numbers(contest).await
+    }
+
     async fn sum_ledger(&self, contest: &str) -> Result<LedgerSums, Error> {
         self.check_call("sum_ledger", contest)?;
         self.inner.sum_ledger(contest).await
@@ -260,12 +203,70 @@ impl BallotLog for FlakyLog {
             .await
     }
 
-    async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
-        self.inner.delete_expired(contest, before).await
+    async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
+        self.check_call("replace_increments", &entry.contest)?;
+        self.inner.replace_increments(entry).await
     }
 
-    async fn delete_expired_places(&self, contest: &str) -> Result<(), Error> {
-        self.inner.delete_expired_places(contest).await
+    async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error> {
+        self.check_call("list_contests", "")?;
+        self.inner.list_contests().await
+    }
+
+    async fn read_seal(&self, contest: &str) -> Result<Option<Seal>, Error> {
+        self.check_call("read_seal", contest)?;
+        self.inner.read_seal(contest).await
+    }
+
+    async fn replace_seal(
+        &self,
+        contest: &str,
+        old: Option<&Seal>,
+        new: &Seal,
+    ) -> Result<(), Error> {
+        self.inner.replace_seal(contest, old, new).await
+    }
+
+    async fn start_generation(&self, contest: &str, from: u32) -> Result<bool, Error> {
+        self.check_call("start_generation", contest)?;
+        self.blocked
+            .subscribe()
+            .wait_for(|blocked| *blocked != Some("start_generation"))
+            .await
+            .expect("the sender lives");
+        self.inner.start_generation(contest, from).await
+    }
+}
+
+#[async_trait]
+impl KeyRegistry for FlakyLog {
+    async fn register_keys(
+        &self,
+        contest: &str,
+        tally: &str,
+        from: usize,
+        keys: &[KeyDigest],
+    ) -> Result<Vec<KeyDigest>, Error> {
+        self.check_call("register_keys", contest)?;
+        self.inner.register_keys(contest, tally, from, keys).await
+    }
+
+    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
+        self.check_call("has_keys", contest)?;
+        self.inner.has_keys(contest, tally).await
+    }
+}
+
+#[async_trait]
+impl Coordination for FlakyLog {
+    async fn set_lease(
+        &self,
+        work: &str,
+        holder: Uuid,
+        time: std::time::Duration,
+    ) -> Result<bool, Error> {
+        self.check_call("set_lease", "")?;
+        self.inner.set_lease(work, holder, time).await
     }
 
     async fn publish_report(&self, report: &InFlightReport) -> Result<(), Error> {
@@ -279,15 +280,23 @@ impl BallotLog for FlakyLog {
     async fn withdraw_report(&self, process: Uuid) -> Result<(), Error> {
         self.inner.withdraw_report(process).await
     }
+}
 
-    async fn set_lease(
-        &self,
-        work: &str,
-        holder: Uuid,
-        time: std::time::Duration,
-    ) -> Result<bool, Error> {
-        self.check_call("set_lease", "")?;
-        self.inner.set_lease(work, holder, time).await
+#[async_trait]
+impl BallotStore for FlakyLog {
+    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error> {
+        self.check_call("delete_round", contest)?;
+        self.blocked
+            .subscribe()
+            .wait_for(|blocked| *blocked != Some("delete_round"))
+            .await
+            .expect("the sender lives");
+
+        if self.state.lock().endless_round.as_deref() == Some(contest) {
+            tokio::time::sleep(time).await;
+            return Ok(false);
+        }
+        self.inner.delete_round(contest, time).await
     }
 
     async fn check_ready(&self) -> Result<(), Error> {

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::{BallotLog, embedded::EmbeddedBallots, mongo::MongoBallots};
+use ballots::{BallotStore, embedded::EmbeddedBallots, mongo::MongoBallots};
 use blobs::embedded::EmbeddedBlobs;
 use bootstrap::{Access, Context};
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use contests::{
     batch::{BatchHeader, append_single_ballot},
     standings::Counts,
 };
-use counters::{EmbeddedCounterStore, RedisCounterStore};
+use counters::{CounterSet, EmbeddedCounterStore, RedisCounterStore};
 use embedded::Database;
 use jiff::Timestamp;
 use messaging::{embedded::EmbeddedBus, topology::VOTES};
@@ -60,8 +60,7 @@ impl Harness {
             .expect("embedded parts are always there")
     }
 
-    /// Returns `None`, with a message, if the servers are not installed. `settle_seconds` is 0, so counted entries are
-    /// durable after the next sweep.
+    /// Returns `None`, with a message, if the servers are not installed.
     pub async fn new(kind: Kind, voters: &str) -> Option<Self> {
         let database = Database::open_temporary().expect("a database");
         let stores = match kind {
@@ -119,7 +118,6 @@ impl Harness {
         let config = Config {
             listen: None,
             sweep_seconds: 1,
-            settle_seconds: 0,
             ..Config::default()
         };
         let tally = TallyService::new(&context, stores.clone(), &config);
@@ -136,7 +134,7 @@ impl Harness {
     }
 
     /// Replaces the ballot log.
-    pub fn with_log(mut self, ballots: Arc<dyn BallotLog>) -> Self {
+    pub fn with_log(mut self, ballots: Arc<dyn BallotStore>) -> Self {
         self.stores.ballots = ballots;
         self.tally = TallyService::new(&self.context, self.stores.clone(), &self.config);
         self
@@ -190,7 +188,6 @@ impl Harness {
             kind: self.contest.kind,
             revision: self.contest.revision(),
             words: vec![],
-            slot: u16::try_from(number % 3).expect("small"),
             producer: Uuid::from_u128(7),
             number,
             ballots,
@@ -208,7 +205,7 @@ impl Harness {
         }
     }
 
-    /// Returns the sum over all slots, without cached values.
+    /// Returns the counts, without cached values.
     pub async fn read_counts(&self) -> Counts {
         let gate = contests::Gate::default();
         let state = testkit::until("standings", LONG, || async {
@@ -218,6 +215,21 @@ impl Harness {
                 .await
         });
         state.await.expect("standings").counts().clone()
+    }
+
+    /// Returns a generation of the contest's counters.
+    pub fn counter_set(&self, generation: u32) -> CounterSet {
+        let contest = self.contest.name.clone();
+        CounterSet {
+            contest,
+            generation,
+        }
+    }
+
+    /// Deletes the first generation of counters, as a loss of Redis does.
+    pub async fn lose_counters(&self) {
+        let deleted = self.stores.counters.delete_set(&self.counter_set(1)).await;
+        deleted.expect("deleted");
     }
 
     pub async fn count_votes(&self, name: &str) -> i64 {
@@ -256,7 +268,12 @@ pub fn expect_counted(results: &[Result<(), CountError>]) {
         .filter_map(|result| result.as_ref().err())
         .collect();
     let is_late = |error: &&CountError| {
-        let signs = ["no answer within", "timed out", "took too long"];
+        let signs = [
+            "no answer within",
+            "timed out",
+            "took too long",
+            "MaxTimeMSExpired",
+        ];
         matches!(error, CountError::Retry(reason) if signs.iter().any(|sign| reason.contains(sign)))
     };
     assert!(

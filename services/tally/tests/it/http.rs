@@ -69,7 +69,7 @@ impl Served {
         }
     }
 
-    fn path(&self, rest: &str) -> String {
+    pub fn path(&self, rest: &str) -> String {
         format!("{}/contests/{}{rest}", self.url, self.harness.contest.name)
     }
 

@@ -121,7 +121,6 @@ async fn ballots_count_once_although_processes_are_killed_and_paused() {
         ("MAREA_MONGO", &database),
         ("MAREA_ACCESS", "local"),
         ("MAREA_SWEEP_SECONDS", "1"),
-        ("MAREA_SETTLE_SECONDS", "10"),
         ("MAREA_GONE_SECONDS", "20"),
     ];
     let one = Service::start("tally", &variables).await;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use contests::{
     Definition, Gate, LedgerEntry, Standings,
     catch_up::{Addition, CountedBallot, Supplement},
+    gate::GateStep,
     strike::StrikeCommand,
 };
 use futures::TryStreamExt as _;
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 use tally::{DeliveredBatch, TallyService};
 
 use crate::{
-    harness::{Harness, LONG, expect_counted},
+    harness::{Harness, LONG, definition, expect_counted},
     on_both,
     strikes::strike_ballot,
 };
@@ -23,6 +24,10 @@ on_both! {
     a_late_tally_counts_each_earlier_ballot_once_on_any_replica,
     strikes_before_and_after_a_late_tally_apply_to_it,
     a_ranking_says_which_ballots_it_cannot_count,
+    a_higher_limit_gives_earlier_ballots_their_rows,
+    a_cut_of_an_earlier_version_is_recounted_unless_its_round_is_closed,
+    a_tenant_has_a_limit_of_rows_over_all_its_contests,
+    a_batch_with_too_many_rows_for_one_entry_counts_whole,
     a_closed_round_of_an_earlier_version_changes_only_with_a_rebuild,
 }
 
@@ -63,10 +68,7 @@ impl Harness {
             .increments
             .retain(|increment| !increment.tally.starts_with('~'));
         let stored = counter.write_entries(&[entry]).await.expect("written");
-        counter
-            .update_counters(stored, Timestamp::now() + SignedDuration::from_mins(1))
-            .await
-            .expect("counted");
+        counter.update_counters(stored).await.expect("counted");
     }
 
     /// Reads the standings from a new replica. Fails if they are settled while a ranking is catching up.
@@ -105,6 +107,7 @@ impl Harness {
         for (name, ballots) in [
             ("left_out", ranking.gaps.left_out),
             ("other_limit", ranking.gaps.other_limit),
+            ("others", ranking.others.unwrap_or(0).unsigned_abs()),
         ] {
             words.extend((ballots > 0).then(|| format!("{name}={ballots}")));
         }
@@ -113,11 +116,7 @@ impl Harness {
 
     async fn list_entries(&self) -> Vec<LedgerEntry> {
         let entries = self.stores.ballots.stream_entries(&self.contest.name, None);
-        entries
-            .map_ok(|stored| stored.entry)
-            .try_collect()
-            .await
-            .expect("the ledger")
+        entries.try_collect().await.expect("the ledger")
     }
 }
 
@@ -165,7 +164,7 @@ async fn a_late_tally_counts_each_earlier_ballot_once_on_any_replica(mut harness
         .iter()
         .map(|(_, value)| value.clone())
         .collect();
-    let entry = supplement.create_entry(
+    let mut entry = supplement.create_entry(
         &before[1],
         &[CountedBallot {
             tenant: "",
@@ -173,6 +172,8 @@ async fn a_late_tally_counts_each_earlier_ballot_once_on_any_replica(mut harness
             values,
         }],
     );
+    contests::catch_up::SupplementNumbers::new(uuid::Uuid::now_v7()).assign(&mut entry);
+    harness.tally.sweep(false).await.expect("swept");
     harness
         .new_counter()
         .write_entries(&[entry])
@@ -383,4 +384,139 @@ async fn a_tally_that_this_version_adds_counts_the_ballots_of_an_earlier_one_eve
         .await;
     harness.redefine(add_total).await;
     assert_eq!(harness.wait_for_ranking("total").await, "a6");
+}
+
+impl Harness {
+    /// Counts one batch with a ballot for each name.
+    async fn count_names(&self, names: impl IntoIterator<Item = String>) {
+        let names = Vec::from_iter(names);
+        let casts = Vec::from_iter(names.iter().map(|name| (&**name, &**name, None)));
+        self.count(self.batch(&casts)).await;
+    }
+
+    async fn limit_sums(&mut self, rows: usize) {
+        self.redefine(|contest| contest["tallies"]["sums"]["max_keys"] = rows.into())
+            .await;
+    }
+}
+
+async fn a_higher_limit_gives_earlier_ballots_their_rows(mut harness: Harness) {
+    harness.limit_sums(1).await;
+    let casts = [
+        ("1", "a", None),
+        ("2", "b", None),
+        ("3", "b", None),
+        ("4", "c", None),
+        ("5", "b", None),
+    ];
+    harness.count(harness.batch(&casts)).await;
+    let delayed = harness.batch(&[("6", "d", None)]);
+    harness
+        .count(harness.batch_of_strike(&strike_ballot("2", false)))
+        .await;
+    assert_eq!(harness.wait_for_ranking("sums").await, "a3 others=9");
+
+    harness.limit_sums(2).await;
+    assert_eq!(harness.wait_for_ranking("sums").await, "b6 a3 others=3");
+    harness
+        .count(harness.batch_of_strike(&strike_ballot("3", false)))
+        .await;
+    assert_eq!(harness.wait_for_ranking("sums").await, "a3 b3 others=3");
+
+    harness.limit_sums(10).await;
+    harness.count(delayed).await;
+    harness
+        .count(harness.batch_of_strike(&strike_ballot("2", true)))
+        .await;
+    assert_eq!(harness.wait_for_ranking("sums").await, "b6 a3 c3 d3");
+    assert!(
+        harness
+            .read_standings()
+            .await
+            .expect("standings")
+            .cut
+            .is_empty()
+    );
+    harness.expect_agreement().await;
+}
+
+async fn a_cut_of_an_earlier_version_is_recounted_unless_its_round_is_closed(mut harness: Harness) {
+    harness.limit_sums(1).await;
+    harness
+        .count_without_revision(harness.batch(&[("1", "a", None), ("2", "b", None)]))
+        .await;
+    harness.limit_sums(2).await;
+
+    let close = GateStep {
+        open: false,
+        at: Timestamp::now(),
+    };
+    let closed = Gate {
+        steps: vec![close],
+        ..Gate::default()
+    };
+    let data = harness
+        .tally
+        .read_standings_data(Arc::new(harness.contest.clone()), &closed);
+    let standings = data.await.expect("standings").rank(<_>::default());
+    assert_eq!(
+        (standings.tallies["sums"].others, standings.cut),
+        (Some(3), vec![])
+    );
+    assert_eq!(harness.list_entries().await.len(), 1);
+
+    let recounted = testkit::until("the open round is recounted", LONG, || async {
+        let rows = harness.wait_for_ranking("sums").await;
+        if rows == "a3 b3" { Ok(()) } else { Err(rows) }
+    });
+    recounted.await.expect("both ballots have rows");
+}
+
+async fn a_tenant_has_a_limit_of_rows_over_all_its_contests(mut harness: Harness) {
+    harness.config.tenant_row_megabytes = 1;
+    let names = |numbers: std::ops::Range<u32>| numbers.map(|number| format!("{number:020}"));
+    let only_names =
+        |contest: &mut Value| contest["tallies"] = json!({ "names": { "by": ["name"] } });
+    let count_rows = async |harness: &Harness| {
+        let standings = harness.read_standings().await.expect("standings");
+        (standings.tallies["names"].size, standings.cut.len())
+    };
+
+    // The first 10,000 rows are free, and the next 12,000 take 85 bytes each.
+    harness.redefine(only_names).await;
+    for first in (0..26_000).step_by(2_000) {
+        harness.count_names(names(first..first + 2_000)).await;
+    }
+    assert_eq!(count_rows(&harness).await, (22_000, 1));
+
+    harness.contest = definition(&format!("{}-2", harness.contest.name), "");
+    harness.redefine(only_names).await;
+    for first in (0..12_000).step_by(2_000) {
+        harness.count_names(names(first..first + 2_000)).await;
+    }
+    assert_eq!(count_rows(&harness).await, (10_000, 1));
+}
+
+async fn a_batch_with_too_many_rows_for_one_entry_counts_whole(mut harness: Harness) {
+    // Each ballot adds to 128 counters, which makes 7 MB of increments.
+    let tally = json!({ "by": ["name"], "average": "rank", "drop_extremes": true });
+    let tallies = (0..32).map(|number| (format!("t{number:039}"), tally.clone()));
+    harness
+        .redefine(|contest| {
+            contest["tallies"] = Value::Object(tallies.collect());
+            contest["board"] = format!("t{:039}", 0).into();
+        })
+        .await;
+    harness
+        .count_names((0..450).map(|number| format!("{number:064}")))
+        .await;
+
+    let rows = harness.wait_for_ranking(&format!("t{:039}", 31)).await;
+    assert_eq!(rows.split(' ').count(), 450);
+    let sizes = harness
+        .list_entries()
+        .await
+        .into_iter()
+        .map(|entry| entry.increments.len());
+    assert!(sizes.max() < Some(450 * 128));
 }

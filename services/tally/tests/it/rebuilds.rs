@@ -7,7 +7,7 @@ use std::sync::{
 
 use ::embedded::Database;
 use ballots::embedded::EmbeddedBallots;
-use counters::{CounterSlot, RedisCounterStore};
+use counters::RedisCounterStore;
 use futures::future::join;
 use tally::Stores;
 use testkit::{RedisCluster, until};
@@ -21,8 +21,8 @@ on_both! {
     "":
     a_rebuild_gives_the_same_counts,
     a_rebuild_under_load_loses_no_ballot,
-    a_lost_slot_is_rebuilt,
-    a_lost_slot_is_rebuilt_although_it_has_new_counts,
+    standings_never_show_counters_that_have_only_the_batches_after_a_loss,
+    counters_with_a_batch_that_the_ledger_lacks_are_rebuilt,
 }
 
 async fn cast(harness: &Harness, first: usize, batches: usize) {
@@ -94,77 +94,36 @@ async fn a_rebuild_under_load_loses_no_ballot(harness: Harness) {
     harness.expect_agreement().await;
 }
 
-async fn a_lost_slot_is_rebuilt(harness: Harness) {
+async fn standings_never_show_counters_that_have_only_the_batches_after_a_loss(harness: Harness) {
     cast(&harness, 0, 9).await;
-    let before = harness.read_counts().await;
-    until("all are settled", LONG, || async {
-        let swept = harness.tally.sweep(true).await.map_err(|e| e.to_string())?;
-        if swept.made_durable == 0 && swept.forgotten == 0 {
-            Ok(())
-        } else {
-            Err("not yet")
-        }
-        .map_err(str::to_owned)
-    })
-    .await
-    .expect("all are settled");
-    let slot = CounterSlot {
-        contest: harness.contest.name.clone(),
-        generation: 1,
-        slot: 1,
-    };
-    harness
-        .stores
-        .counters
-        .delete_slot(&slot)
-        .await
-        .expect("dropped");
-    assert_eq!(harness.tally.sweep(false).await.expect("swept").rebuilt, 1);
-    await_counted(&harness, 45).await;
-    assert_eq!(harness.read_counts().await, before);
-    assert_eq!(harness.tally.sweep(false).await.expect("swept").rebuilt, 0);
+    assert_eq!(harness.read_counts().await.totals.counted, 45);
+
+    harness.lose_counters().await;
+    cast(&harness, 9, 30).await;
+    assert_eq!(harness.read_counts().await.totals.counted, 195);
+    harness.expect_agreement().await;
+    assert_eq!(
+        harness.tally.sweep(true).await.expect("swept"),
+        tally::RepairResult::default()
+    );
 }
 
-/// After the loss, more is counted than was lost, and no process notices the lower version in between.
-async fn a_lost_slot_is_rebuilt_although_it_has_new_counts(harness: Harness) {
-    cast(&harness, 0, 9).await;
-    until("all are settled", LONG, async || {
-        match harness.tally.sweep(true).await {
-            Ok(swept) if swept.made_durable == 0 => Ok(()),
-            other => Err(format!("{other:?}")),
-        }
-    })
-    .await
-    .expect("all are settled");
-    let slot = CounterSlot {
-        contest: harness.contest.name.clone(),
-        generation: 1,
-        slot: 1,
-    };
-    harness
-        .stores
-        .counters
-        .delete_slot(&slot)
+async fn counters_with_a_batch_that_the_ledger_lacks_are_rebuilt(harness: Harness) {
+    cast(&harness, 0, 3).await;
+    let before = harness.read_counts().await;
+
+    let batch = harness.batch(&[("lost", "x", None)]);
+    let batch = contests::Batch::decode(&batch.body).expect("a batch");
+    let entry = contests::LedgerEntry::all_dead(&batch);
+    let counters = &harness.stores.counters;
+    counters
+        .apply_entries(&harness.counter_set(1), &[entry])
         .await
-        .expect("dropped");
-    cast(&harness, 9, 30).await;
-    let version = harness
-        .stores
-        .counters
-        .read_version(&slot)
-        .await
-        .expect("a version");
-    assert!(version > 3, "{version}: as many as were settled, and more");
-    // With `settle_seconds` at 600, none of the new entries is durable yet, as in the minutes after a fail-over.
-    let config = tally::Config {
-        settle_seconds: 600,
-        ..harness.config.clone()
-    };
-    let another = tally::TallyService::new(&harness.context, harness.stores.clone(), &config);
-    assert_eq!(another.sweep(false).await.expect("swept").rebuilt, 1);
-    await_counted(&harness, 195).await;
-    harness.expect_agreement().await;
-    assert_eq!(another.sweep(true).await.expect("swept").rebuilt, 0);
+        .expect("applied");
+
+    assert_eq!(harness.tally.sweep(false).await.expect("swept").rebuilt, 1);
+    assert_eq!(harness.read_counts().await, before);
+    assert_eq!(harness.tally.sweep(false).await.expect("swept").rebuilt, 0);
 }
 
 /// First all masters lose everything, then a fail-over loses what the replica did not have.
@@ -198,7 +157,7 @@ async fn a_cluster_that_lost_all_counters_is_restored_from_the_ledger() {
     await_counted(&harness, 60).await;
     assert_eq!(harness.read_counts().await, before);
 
-    let key = format!("{{c:{}:1}}:g1:n", harness.contest.name);
+    let key = format!("{{counts:{}}}:g1", harness.contest.name);
     let master = cluster.master_of(&key).await.expect("a master");
     let replica = cluster.replica_of(master).await.expect("a replica");
     cluster.pause(replica);

@@ -2,8 +2,7 @@
 
 use contests::LedgerEntry;
 use futures::future::join_all;
-use jiff::{SignedDuration, Timestamp};
-use tally::{CountError, DeliveredBatch};
+use tally::DeliveredBatch;
 
 use crate::{
     harness::{Harness, expect_counted},
@@ -16,11 +15,7 @@ on_both! {
     a_batch_handled_concurrently_counts_once,
     ids_count_once_in_one_batch_and_in_several,
     a_voter_cannot_exceed_the_limit_with_concurrent_ballots,
-    a_process_that_was_paused_does_not_count_a_durable_entry_again,
-}
-
-fn soon() -> Timestamp {
-    Timestamp::now() + SignedDuration::from_secs(60)
+    a_process_that_was_paused_does_not_count_an_entry_again,
 }
 
 async fn log_entries(harness: &Harness, delivered: &[DeliveredBatch]) -> Vec<LedgerEntry> {
@@ -55,7 +50,7 @@ async fn a_crash_after_any_step_counts_once(harness: Harness) {
                 if crash_after >= 3 {
                     harness
                         .new_counter()
-                        .update_counters(stored, soon())
+                        .update_counters(stored)
                         .await
                         .expect("counted");
                 }
@@ -139,39 +134,21 @@ async fn a_voter_cannot_exceed_the_limit_with_concurrent_ballots(harness: Harnes
     harness.expect_agreement().await;
 }
 
-/// The process read the entry before it was durable, and was paused until the counters had forgotten its batch id.
-async fn a_process_that_was_paused_does_not_count_a_durable_entry_again(harness: Harness) {
+/// The process was paused between ledger and counters, and a sweep has counted its entry.
+async fn a_process_that_was_paused_does_not_count_an_entry_again(harness: Harness) {
     let batch = [harness.batch(&[("a", "x", None)])];
     let entries = log_entries(&harness, &batch).await;
-    let until = Timestamp::now();
     let stored = harness
         .new_counter()
         .write_entries(&entries)
         .await
         .expect("written");
-    let mut forgotten = 0;
-    testkit::until(
-        "it is settled and forgotten",
-        crate::harness::LONG,
-        || async {
-            let swept = harness.tally.sweep(true).await.map_err(|e| e.to_string())?;
-            if swept.forgotten > 0 {
-                Ok(swept)
-            } else {
-                Err(format!("{swept:?}"))
-            }
-        },
-    )
-    .await
-    .map(|swept| forgotten = swept.forgotten)
-    .expect("it is settled and forgotten");
-    assert_eq!(forgotten, 1);
-    let done = harness
+    assert_eq!(harness.tally.sweep(true).await.expect("swept").restored, 1);
+    harness
         .new_counter()
-        .update_counters(stored, until)
+        .update_counters(stored)
         .await
         .expect("an answer");
-    assert!(matches!(done[..], [Err(CountError::Retry(_))]), "{done:?}");
     count_all(&harness, &batch).await;
     assert_eq!(harness.count_votes("x").await, 1);
     harness.expect_agreement().await;

@@ -9,7 +9,7 @@ use std::{
 use ballots::InFlightReport;
 use contests::{Gate, batch::EVENT_TYPE, standings::StandingsStatus};
 use futures::future::join_all;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use messaging::{
     Message, Route,
     topology::{Delay, VOTES},
@@ -141,6 +141,15 @@ async fn a_beat_does_not_settle_while_batches_wait_or_are_delayed(harness: Harne
 }
 
 async fn standings_are_not_settled_while_the_counters_lag_behind_the_ledger(harness: Harness) {
+    // New counters would be compared with the ledger before they are read.
+    expect_counted(
+        &harness
+            .new_counter()
+            .count_batches(&[harness.batch(&[])])
+            .await,
+    );
+    harness.tally.sweep(false).await.expect("swept");
+
     let batch = [harness.batch(&[("a", "x", None)])];
     let entry = harness
         .new_counter()
@@ -173,10 +182,9 @@ async fn standings_are_not_settled_while_the_counters_lag_behind_the_ledger(harn
     // Simulates a crash between ledger and counters.
     let (StandingsStatus { settled, .. }, counted) = standing().await;
     assert_eq!((settled, counted), (false, 0));
-    let soon = Timestamp::now() + SignedDuration::from_secs(60);
     harness
         .new_counter()
-        .update_counters(stored, soon)
+        .update_counters(stored)
         .await
         .expect("counted");
     testkit::until("it is settled", LONG, async || {
@@ -370,7 +378,7 @@ async fn a_contest_that_cannot_be_swept_does_not_affect_others() {
         .write_entries(&[bad, entry])
         .await
         .expect("written");
-    log.refuse_calls("count_durable_entries", "a");
+    log.refuse_calls("list_numbers", "a");
     assert!(harness.tally.sweep(true).await.is_err());
     assert_eq!(harness.count_votes("x").await, 1);
 }

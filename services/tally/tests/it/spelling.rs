@@ -2,7 +2,6 @@
 
 use ballots::KeyDigest;
 use contests::{LedgerEntry, ledger::OTHERS_KEY, standings::StandingsFilter};
-use jiff::{SignedDuration, Timestamp};
 use testkit::until;
 
 use crate::{
@@ -42,14 +41,11 @@ async fn count_as_before(harness: &Harness, casts: &[crate::harness::Cast<'_>]) 
         .write_entries(&older.collect::<Vec<_>>())
         .await
         .expect("written");
-    let until = Timestamp::now() + SignedDuration::from_secs(60);
-    expect_counted(
-        &harness
-            .new_counter()
-            .update_counters(stored, until)
-            .await
-            .expect("counted"),
-    );
+    harness
+        .new_counter()
+        .update_counters(stored)
+        .await
+        .expect("counted");
 }
 
 async fn both_spellings_count_towards_the_row_of_an_earlier_version(harness: Harness) {

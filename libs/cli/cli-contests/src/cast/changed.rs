@@ -8,11 +8,11 @@ use document::amounts::choose_form;
 
 use super::{
     BallotFile,
-    content::digest_content,
+    content::{digest_content, own_id},
     journal::{Journal, RowMatch},
     records::Records,
-    send::own_id,
-    unreadable, values,
+    unreadable,
+    values::ValueTypes,
 };
 use crate::options::RowSelection;
 
@@ -179,6 +179,7 @@ fn compare_rows(
     contest: Option<&Contest>,
     journal: &Journal,
 ) -> Result<Comparison, Failure> {
+    let types = ValueTypes::of(contest);
     let mut found = Comparison::default();
     let mut earlier = journal.load_earlier_rows()?;
     while let Some(record) = records.next().map_err(|e| unreadable(path, &e))? {
@@ -186,7 +187,7 @@ fn compare_rows(
             continue;
         };
         found.ballots += 1;
-        let Ok(ballot) = ballot.and_then(|ballot| values::convert(contest, ballot)) else {
+        let Ok(ballot) = ballot.and_then(|ballot| types.convert(ballot)) else {
             continue;
         };
         let lacks_id = own_id(&ballot).is_none();

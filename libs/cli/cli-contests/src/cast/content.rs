@@ -1,46 +1,49 @@
 //! 64-bit digests of ballots: equal ballots have equal digests, however their files write them.
 
 use contests::spelling::normalized;
+use ring::digest::{SHA256, digest};
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
 
 use super::Fields;
+
+/// Size for which buffers have room at once, in bytes.
+pub const USUAL_BALLOT_BYTES: usize = 256;
 
 /// Digests the fields of a ballot, whose values must have the contest's types. With a million rows, one file in 37
 /// million has two different ballots with the same digest.
 pub fn digest_content(ballot: &Fields) -> i64 {
-    let mut fields: Vec<(&String, &Value)> = ballot
-        .iter()
-        .filter(|(_, value)| !value.is_null())
-        .collect();
-    fields.sort_unstable_by_key(|(name, _)| *name);
-    let mut hash = Sha256::new();
-    for (name, value) in fields {
-        hash.update(name);
-        hash.update([0]);
+    let mut bytes = Vec::with_capacity(USUAL_BALLOT_BYTES);
+    // A map of `serde_json` is sorted by name.
+    for (name, value) in ballot.iter().filter(|(_, value)| !value.is_null()) {
+        bytes.extend_from_slice(name.as_bytes());
+        bytes.push(0);
         match value {
             // `5` and `"5"` are equal: the type of a field may have changed between two casts.
-            Value::String(text) => hash.update(normalized(text.trim()).as_ref()),
-            other => hash.update(other.to_string()),
+            Value::String(text) => bytes.extend_from_slice(normalized(text.trim()).as_bytes()),
+            other => serde_json::to_writer(&mut bytes, other).expect("a vector takes any value"),
         }
-        hash.update([0]);
+        bytes.push(0);
     }
-    first_64_bits(hash)
+    hash_bytes(&bytes)
+}
+
+/// Digests the id of a ballot. An id of `null` counts as none, because the server would generate a new one each time.
+pub fn own_id(ballot: &Fields) -> Option<i64> {
+    ballot
+        .get("id")
+        .filter(|id| !id.is_null())
+        .map(|id| digest_id(id.as_str().unwrap_or_default()))
 }
 
 /// Digests the id that a ballot has in its file.
 pub fn digest_id(id: &str) -> i64 {
-    first_64_bits(Sha256::new_with_prefix(id))
+    hash_bytes(id.as_bytes())
 }
 
-fn first_64_bits(hash: Sha256) -> i64 {
-    let digest: [u8; 32] = hash.finalize().into();
-    i64::from_be_bytes(
-        digest
-            .first_chunk()
-            .copied()
-            .expect("a digest has 32 bytes"),
-    )
+/// Returns the first 64 bits of SHA-256.
+fn hash_bytes(bytes: &[u8]) -> i64 {
+    let hash = digest(&SHA256, bytes);
+    i64::from_be_bytes(*hash.as_ref().first_chunk().expect("a digest has 32 bytes"))
 }
 
 #[cfg(test)]
@@ -54,6 +57,13 @@ mod tests {
             panic!("an object")
         };
         digest_content(&fields)
+    }
+
+    #[test]
+    fn digests_are_those_that_existing_journals_have() {
+        let expected = 1_647_757_894_110_105_468;
+
+        assert_eq!(digest(json!({ "stars": 5, "song": "Luna" })), expected);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::{ops::Range, time::Duration};
 use cli_base::{failure::Failure, ui::format_count};
 use client::{Client, Contest};
 use contests::file_casts::{AcceptedRows, FileCast, Overlap, RowDigests, find_overlaps};
-use sha2::{Digest as _, Sha256};
+use ring::digest::SHA256;
 
 use super::{
     BallotFile,
@@ -107,7 +107,8 @@ impl<'a> CastRecorder<'a> {
                     && self.is_logged(contest, options.rows, is_other_file).await?)
             {
                 // Ballots with the ids of the other cast would be dropped as duplicates.
-                digest = hex::encode(Sha256::digest(format!("{digest} {number}")));
+                let numbered = format!("{digest} {number}");
+                digest = hex::encode(ring::digest::digest(&SHA256, numbered.as_bytes()));
             }
 
             let cast = FileCast {

@@ -3,8 +3,13 @@
 use cli_base::{CommandResult, failure::Failure, ui::escape_controls};
 
 use super::{
-    BallotFile, content::digest_content, journal::Journal, notation::needs_decimal_mark,
-    problems::describe_position, send::own_id, unreadable, values,
+    BallotFile,
+    content::{digest_content, own_id},
+    journal::Journal,
+    notation::needs_decimal_mark,
+    problems::describe_position,
+    unreadable,
+    values::ValueTypes,
 };
 
 /// A valid ballot of a file.
@@ -35,6 +40,7 @@ pub(super) fn visit_rows(
     source: BallotFile<'_>,
     mut visit: impl FnMut(RowDigest),
 ) -> Result<bool, Failure> {
+    let types = ValueTypes::of(source.expected.contest);
     let mut records = source.open()?;
     while let Some(record) = records
         .next()
@@ -43,7 +49,7 @@ pub(super) fn visit_rows(
         let Some(ballot) = record.ballot else {
             continue;
         };
-        match ballot.and_then(|ballot| values::convert(source.expected.contest, ballot)) {
+        match ballot.and_then(|ballot| types.convert(ballot)) {
             Ok(ballot) => visit(RowDigest {
                 id: own_id(&ballot),
                 line: record.line,

@@ -1,7 +1,7 @@
 //! Finds out from the other cells of its column what a number means: whether `1,200` has thousands, and which unit all
 //! its numbers have.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use contests::{
     Definition,
@@ -158,7 +158,7 @@ impl Notation {
 
 /// How the columns of a file write their numbers.
 pub struct Notations {
-    by_field: HashMap<String, Notation>,
+    by_field: BTreeMap<String, Notation>,
     /// For the keys of JSON objects, if the contest is unknown.
     default: Option<Notation>,
 }
@@ -171,7 +171,7 @@ impl Notations {
         usual_mark: DecimalMark,
         asked: Option<DecimalMark>,
     ) -> Self {
-        let mut by_field = HashMap::new();
+        let mut by_field = BTreeMap::new();
         let Some(definition) = definition else {
             // Any column may be one of texts, which must keep their characters.
             for (name, survey) in surveys {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     Fields, columns::ExpectedColumns, empty_file, problems::ProblemPrinter, records::Records,
-    text::TextFile, unreadable, values,
+    text::TextFile, unreadable, values::ValueTypes,
 };
 use crate::options::FileFormat;
 
@@ -57,13 +57,14 @@ pub fn check_ballots(
         Failure::failed("the fields of the contest are not known")
             .hint("use a token with the scope `ballots` or `read`, and a marea that is as new as the server")
     })?;
+    let types = ValueTypes::of(expected.contest);
     let mut problems = ProblemPrinter::new(file.path(), records.is_array());
     let mut checked = CheckedBallots::default();
     while let Some(record) = records.next().map_err(|e| unreadable(file.path(), &e))? {
         let Some(ballot) = record.ballot else {
             continue;
         };
-        let converted = ballot.and_then(|ballot| values::convert(expected.contest, ballot));
+        let converted = ballot.and_then(|ballot| types.convert(ballot));
         let json = converted.map(|ballot| Value::Object(ballot).to_string());
         match json
             .as_deref()

@@ -9,8 +9,10 @@ use document::amounts::format_count;
 use super::journal::SentBallot;
 use crate::requests::cast_failure;
 
-/// Maximum bytes of a request, below the server's limit of 4 MiB.
-pub const MAX_REQUEST_BYTES: usize = 1 << 20;
+/// Maximum bytes of a ballot, which keeps a request below the server's limit of 4 MiB.
+pub const MAX_BALLOT_BYTES: usize = 1 << 20;
+/// Size at which a request takes no further ballot, in bytes. Many proxies allow 1 MiB.
+const FULL_REQUEST_BYTES: usize = 512 << 10;
 
 /// Ballots that are sent together.
 #[derive(Default)]
@@ -41,7 +43,7 @@ pub struct Pending {
 
 impl Request {
     /// Adds a ballot.
-    pub fn add(&mut self, json: &str, sent: SentBallot, line: u64, text: Vec<u8>) {
+    pub fn add(&mut self, json: &[u8], sent: SentBallot, line: u64, text: Vec<u8>) {
         if !self.ballots.is_empty() {
             self.body.push(b',');
         }
@@ -51,14 +53,14 @@ impl Request {
             text,
             start: self.body.len(),
         });
-        self.body.extend(json.as_bytes());
+        self.body.extend_from_slice(json);
     }
 
     /// Returns true if the request should be sent, given the maximum number of ballots. The number of records is
     /// limited as well, so that progress is stored even while no row has to be sent.
     pub fn is_full(&self, ballots: usize) -> bool {
         self.ballots.len() >= ballots
-            || self.body.len() > MAX_REQUEST_BYTES
+            || self.body.len() >= FULL_REQUEST_BYTES
             || self.records >= 10 * ballots as u64
     }
 

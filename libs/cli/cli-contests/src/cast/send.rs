@@ -10,19 +10,22 @@ use serde_json::Value;
 use super::{
     Fields, Summary,
     changed::report_removed_rows,
-    content::{digest_content, digest_id},
     journal::{BallotOrigin, EarlierRows, Journal, RowMatch, SentBallot, ballot_id},
     problems::ProblemPrinter,
     progress::Progress,
-    records::{FileBallot, Records},
+    read_ahead::{PreparedRow, RowReader},
+    records::Records,
     refused::RefusedRows,
-    request::{MAX_REQUEST_BYTES, Request, RequestResult, cast_first},
+    request::{MAX_BALLOT_BYTES, Request, RequestResult, cast_first},
     text::TextFile,
-    unreadable, values,
+    unreadable,
+    values::ValueTypes,
 };
 
-/// Ballots per request: enough to make the round trip negligible.
+/// Ballots of the first request. Each request without a refused ballot doubles the number.
 const BALLOTS_PER_REQUEST: usize = 1_000;
+/// Maximum number of ballots per request: enough to make the round trip negligible.
+const MAX_REQUEST_BALLOTS: usize = 8_000;
 /// Ballots per request if many are refused: the server names only the first 100 problems of each request.
 const BALLOTS_AFTER_REFUSALS: usize = 100;
 /// Time limit for asking the server whether it already has the first ballot.
@@ -36,6 +39,8 @@ pub struct BallotSender {
     contest: Option<Contest>,
     file: PathBuf,
     journal: Journal,
+    /// Beginning of the ids that this cast generates.
+    id_prefix: String,
     progress: Progress,
     /// Collects refused rows, if the user named a file for them.
     refused: Option<RefusedRows>,
@@ -68,6 +73,7 @@ impl BallotSender {
             contest_name: contest_name.to_owned(),
             contest,
             file: file.path().to_owned(),
+            id_prefix: journal.id_prefix(),
             progress: Progress::new(file.bytes),
             refused,
             earlier: if journal.cast.only_new {
@@ -125,23 +131,29 @@ impl BallotSender {
         })
     }
 
-    async fn cast_records(&mut self, mut records: Records) -> CommandResult {
+    /// Sends one request at a time, because the order of a voter's ballots decides which of them count.
+    async fn cast_records(&mut self, records: Records) -> CommandResult {
+        let types = ValueTypes::of(self.contest.as_ref());
+        let mut rows = RowReader::start(records, types, self.refused.is_some());
         let mut request = Request::default();
         let mut skipped = Vec::new();
         let mut to_skip = self.journal.cast.next;
-        let file = self.file.clone();
-        while let Some(record) = records.next().map_err(|e| unreadable(&file, &e))? {
+
+        while let Some(row) = rows.next().await {
             if to_skip > 0 {
                 to_skip -= 1;
-                self.skip_record(record, &mut skipped, to_skip == 0)?;
+                self.skip_record(row, &mut skipped, to_skip == 0)?;
                 continue;
             }
-            self.add_record(&mut request, record)?;
+            self.add_record(&mut request, row)?;
             if request.is_full(self.size) {
                 self.send_request(std::mem::take(&mut request)).await?;
-                self.progress.show(&self.journal.cast, records.bytes_read());
+                self.progress.show(&self.journal.cast, rows.bytes_read);
             }
         }
+
+        let records = rows.finish().await;
+        let records = records.map_err(|e| unreadable(&self.file, &e))?;
         self.send_request(request).await?;
 
         self.progress.clear();
@@ -152,20 +164,18 @@ impl BallotSender {
     /// Skips a record that was processed before the cast was interrupted.
     fn skip_record(
         &mut self,
-        record: FileBallot,
+        row: PreparedRow,
         skipped: &mut Vec<SentBallot>,
         is_last: bool,
     ) -> CommandResult {
-        let FileBallot { line, ballot, text } = record;
+        let PreparedRow { line, ballot, text } = row;
         if self.journal.cast.unlisted > 0 {
             // An older version began the cast, and stored only the number of rows.
-            if let Some(Ok(ballot)) = ballot.map(|ballot| self.convert(ballot)) {
-                let origin = self.journal.origin_at(line);
-                let content = digest_content(&ballot);
+            if let Some(Ok(ballot)) = ballot {
                 skipped.push(SentBallot {
-                    origin,
-                    content,
-                    own_id: own_id(&ballot),
+                    origin: self.journal.origin_at(line),
+                    content: ballot.content,
+                    own_id: ballot.own_id,
                 });
             }
             if is_last || skipped.len() == BALLOTS_PER_REQUEST {
@@ -183,32 +193,22 @@ impl BallotSender {
         Ok(())
     }
 
-    fn convert(&self, ballot: Result<Fields, String>) -> Result<Fields, String> {
-        ballot.and_then(|ballot| values::convert(self.contest.as_ref(), ballot))
-    }
-
-    fn add_record(&mut self, request: &mut Request, record: FileBallot) -> CommandResult {
+    fn add_record(&mut self, request: &mut Request, row: PreparedRow) -> CommandResult {
         request.records += 1;
-        let FileBallot {
-            line,
-            ballot: Some(ballot),
-            text,
-        } = record
-        else {
-            return Ok(());
-        };
-        let mut ballot = match self.convert(ballot) {
-            Ok(ballot) => ballot,
-            Err(message) => {
+        let PreparedRow { line, ballot, text } = row;
+        let mut ballot = match ballot {
+            None => return Ok(()),
+            Some(Ok(ballot)) => ballot,
+            Some(Err(message)) => {
                 self.refuse_row(request, line, text, message);
                 return Ok(());
             }
         };
-        let content = digest_content(&ballot);
+
         let mut origin = self.journal.origin_at(line);
         let mut id = None;
         if let Some(earlier) = &mut self.earlier {
-            match self.journal.match_row(earlier, content)? {
+            match self.journal.match_row(earlier, ballot.content)? {
                 RowMatch::Accepted(_) if !self.journal.resends_rows => {
                     self.matched_rows += 1;
                     return Ok(());
@@ -219,34 +219,25 @@ impl BallotSender {
                 RowMatch::New => {}
             }
         }
-        let own_id = own_id(&ballot);
-        if own_id.is_none() {
+
+        if ballot.own_id.is_none() {
             self.journal.cast.gave_ids = true;
-            let id = id.unwrap_or_else(|| ballot_id(&self.journal.id_prefix(), line));
-            ballot.insert("id".to_owned(), id.into());
+            ballot.add_id(&id.unwrap_or_else(|| ballot_id(&self.id_prefix, line)));
         }
-        let json = Value::Object(ballot).to_string();
-        if json.len() > MAX_REQUEST_BYTES {
+        let bytes = ballot.json.len();
+        if bytes > MAX_BALLOT_BYTES {
             // The server would refuse the whole request.
-            let message = format!("a ballot of {} bytes: at most 1 MiB is allowed", json.len());
+            let message = format!("a ballot of {bytes} bytes: at most 1 MiB is allowed");
             self.refuse_row(request, line, text, message);
             return Ok(());
         }
-        let text = if self.refused.is_some() {
-            text
-        } else {
-            Vec::new()
+
+        let sent = SentBallot {
+            origin,
+            content: ballot.content,
+            own_id: ballot.own_id,
         };
-        request.add(
-            &json,
-            SentBallot {
-                origin,
-                content,
-                own_id,
-            },
-            line,
-            text,
-        );
+        request.add(&ballot.json, sent, line, text);
         Ok(())
     }
 
@@ -310,7 +301,7 @@ impl BallotSender {
             }
             self.size = match (outcome.known < to - from, outcome.refused.is_empty()) {
                 (true, _) => BALLOTS_AFTER_REFUSALS,
-                (false, true) => BALLOTS_PER_REQUEST,
+                (false, true) => (2 * self.size).clamp(BALLOTS_PER_REQUEST, MAX_REQUEST_BALLOTS),
                 (false, false) => self.size,
             };
             // The remaining ballots are sent again with the same ids, so that accepted ones count once.
@@ -373,12 +364,4 @@ impl BallotSender {
             );
         }
     }
-}
-
-/// Digests the id of a ballot. An id of `null` counts as none, because the server would generate a new one each time.
-pub(super) fn own_id(ballot: &Fields) -> Option<i64> {
-    ballot
-        .get("id")
-        .filter(|id| !id.is_null())
-        .map(|id| digest_id(id.as_str().unwrap_or_default()))
 }

@@ -1,6 +1,8 @@
 //! Converts values to the types of the contest's fields, by the server's rule, so that the journal finds equal ballots
 //! in files that write them differently.
 
+use std::mem;
+
 use cli_base::ui::format_count;
 use client::Contest;
 use contests::{
@@ -15,50 +17,90 @@ use super::{Fields, notation::DECIMAL_MARK_ADVICE};
 #[cfg(test)]
 mod tests;
 
-/// Converts the values of a ballot to the contest's types, if the contest is known.
-///
-/// # Errors
-/// Reports the first value that does not fit its field or is ambiguous.
-pub fn convert(contest: Option<&Contest>, ballot: Fields) -> Result<Fields, String> {
-    let convert_one = |(field, value): (String, Value)| {
-        let value = match field.as_str() {
-            "id" | "voter" => {
-                convert_name(value).map_err(|problem| format!("{field}: {problem}"))?
-            }
-            _ => convert_field(contest, &field, value)
-                .map_err(|problem| format!("{field}: {problem}"))?,
-        };
-        Ok((field, value))
-    };
-    ballot.into_iter().map(convert_one).collect()
+/// Types of a contest's fields, by name.
+pub struct ValueTypes(Vec<(String, ValueType)>);
+
+#[derive(Clone, Copy)]
+enum ValueType {
+    Text,
+    Number {
+        decimals: u8,
+        notation: Notation,
+        is_optional: bool,
+    },
 }
 
-fn convert_field(contest: Option<&Contest>, field: &str, value: Value) -> Result<Value, String> {
-    let keys =
-        contest.and_then(|contest| contest.more.get("definition")?.get("fields")?.get(field));
-    let Some(keys) = keys else { return Ok(value) };
-    let decimals = keys["decimals"]
-        .as_u64()
-        .and_then(|decimals| u8::try_from(decimals).ok());
-    let decimals = decimals
-        .filter(|decimals| *decimals <= MAX_DECIMALS)
-        .unwrap_or(0);
-
-    let notation = match keys["type"].as_str() {
-        Some("integer" | "decimal") if keys["round"] == true => Notation::Rounded,
-        Some("integer" | "decimal") => Notation::Exact,
-        Some("duration") => Notation::Time,
-        Some(_) => return Ok(convert_text(value)),
-        None => return Ok(value),
-    };
-    if keys["optional"] == true
-        && value
-            .as_str()
-            .is_some_and(|text| decimal::is_missing_mark(text.trim()))
-    {
-        return Ok(Value::Null);
+impl ValueTypes {
+    /// Reads the types from a contest. Without one, only ids and voters are converted.
+    pub fn of(contest: Option<&Contest>) -> Self {
+        let fields =
+            contest.and_then(|contest| contest.more.get("definition")?.get("fields")?.as_object());
+        let types = fields
+            .into_iter()
+            .flatten()
+            .filter_map(|(name, keys)| Some((name.clone(), ValueType::read(keys)?)));
+        Self(types.collect())
     }
-    convert_number(value, decimals, notation)
+
+    /// Converts the values of a ballot.
+    ///
+    /// # Errors
+    /// Reports the first value that does not fit its field or is ambiguous.
+    pub fn convert(&self, mut ballot: Fields) -> Result<Fields, String> {
+        for (field, value) in &mut ballot {
+            *value = self
+                .convert_field(field, mem::take(value))
+                .map_err(|problem| format!("{field}: {problem}"))?;
+        }
+        Ok(ballot)
+    }
+
+    fn convert_field(&self, field: &str, value: Value) -> Result<Value, String> {
+        if matches!(field, "id" | "voter") {
+            return convert_name(value);
+        }
+
+        let found = self.0.iter().find(|(name, _)| name == field);
+        match found.map(|(_, value_type)| *value_type) {
+            None => Ok(value),
+            Some(ValueType::Text) => Ok(convert_text(value)),
+            Some(ValueType::Number {
+                decimals,
+                notation,
+                is_optional,
+            }) => {
+                if is_optional
+                    && let Some(text) = value.as_str()
+                    && decimal::is_missing_mark(text.trim())
+                {
+                    return Ok(Value::Null);
+                }
+                convert_number(value, decimals, notation)
+            }
+        }
+    }
+}
+
+impl ValueType {
+    /// Reads the keys of a field in a definition.
+    fn read(keys: &Value) -> Option<Self> {
+        let notation = match keys["type"].as_str()? {
+            "integer" | "decimal" if keys["round"] == true => Notation::Rounded,
+            "integer" | "decimal" => Notation::Exact,
+            "duration" => Notation::Time,
+            _ => return Some(Self::Text),
+        };
+        let decimals = keys["decimals"]
+            .as_u64()
+            .and_then(|decimals| u8::try_from(decimals).ok())
+            .filter(|decimals| *decimals <= MAX_DECIMALS);
+
+        Some(Self::Number {
+            decimals: decimals.unwrap_or(0),
+            notation,
+            is_optional: keys["optional"] == true,
+        })
+    }
 }
 
 /// How a numeric field reads its values.

@@ -9,8 +9,8 @@ use contests::{
     definition::{Measure, Tally},
     standings::AVERAGE_DECIMALS,
 };
+use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
 
 use crate::requests::check_answer;
 
@@ -107,7 +107,8 @@ fn build_uid(contest: &str) -> String {
     if uid.len() <= MAX_UID_LENGTH {
         return uid;
     }
-    format!("marea-contest-{}", hex::encode(Sha256::digest(contest)))
+    let hash = digest(&SHA256, contest.as_bytes());
+    format!("marea-contest-{}", hex::encode(hash))
         .chars()
         .take(MAX_UID_LENGTH)
         .collect()

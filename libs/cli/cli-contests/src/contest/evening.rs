@@ -152,6 +152,9 @@ pub async fn reveal(client: &Client, options: &RevealOptions, ui: &mut Ui) -> Co
             {
                 return Err(loss::explain_loss(name, standings.lost));
             }
+            Err(error) if error.has_code("not-final") && loss::has_open_cut(&standings) => {
+                return Err(Failure::failed(loss::describe_cut(&standings)));
+            }
             Err(error) if error.has_code("not-final") && Instant::now() < deadline => {
                 tokio::time::sleep(FINAL_PAUSE).await;
             }

@@ -2,7 +2,7 @@
 
 use cli_base::{CommandResult, failure::Failure, ui::Ui};
 use client::Client;
-use contests::Audit;
+use contests::{Audit, Standings, api::LossCommand};
 use document::amounts::{format_count, format_phrase};
 
 use super::confirmation::confirm;
@@ -10,18 +10,29 @@ use crate::{options::AcceptLossOptions, requests::check_answer};
 
 pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -> CommandResult {
     let name = options.contest.as_str();
-    let mut audit =
-        check_answer(client, name, client.audit_round(name, options.round).await).await?;
-    let missing = audit.lost + audit.unread;
-    if missing == 0 {
+    let audit = check_answer(client, name, client.audit_round(name, options.round).await).await?;
+    let round = options.round.map(|round| round.to_string());
+    let mut query = vec![("top", "1")];
+    query.extend(round.as_deref().map(|round| ("round", round)));
+    let standings = check_answer(client, name, client.standings(name, &query).await).await?;
+
+    let command = LossCommand {
+        lost: audit.lost + audit.unread,
+        cut: standings.cut,
+    };
+    if command.lost == 0 && command.cut.is_empty() {
+        if standings.tallies.values().any(|one| one.others.is_some()) {
+            let result = format!("the rows beyond the limit in {name} are given up already");
+            return Ok(ui.print_result(&audit, name, result)?);
+        }
         return Err(
             Failure::failed(format!("no ballot of {name} is known to be lost")).hint(format_args!(
                 "see `{{marea}} contest audit {name}`; for an earlier round, name it: --round N"
             )),
         );
     }
-    let loss = name_loss(&audit);
-    if audit.needs_decision() {
+    let loss = name_loss(&audit, &command.cut);
+    if audit.needs_decision() || !command.cut.is_empty() {
         match if options.yes {
             Some(true)
         } else {
@@ -35,22 +46,22 @@ pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -
                 );
             }
         }
-        audit = check_answer(
-            client,
-            name,
-            client.accept_loss(name, options.round, missing).await,
-        )
-        .await?;
     }
-    Ok(ui.print_result(
-        &audit,
-        name,
-        format!("gave up {loss}; its standings can become final, and name the loss"),
-    )?)
+
+    // Also if the loss is accepted already, because the server may have further ids to free.
+    let accepted = client.accept_loss(name, options.round, &command).await;
+    let audit = check_answer(client, name, accepted).await?;
+
+    // The server may have found some of the ballots in the log.
+    let result = match &*name_loss(&audit, &command.cut) {
+        "" => format!("the missing ballots of {name} were found, and count"),
+        loss => format!("gave up {loss}; its standings can become final, and name the loss"),
+    };
+    Ok(ui.print_result(&audit, name, result)?)
 }
 
 /// Names everything that an organizer gives up.
-fn name_loss(audit: &Audit) -> String {
+fn name_loss(audit: &Audit, cut: &[String]) -> String {
     let mut parts = Vec::new();
     if audit.lost > 0 {
         let accepted = format_count(audit.accepted, "ballot");
@@ -60,7 +71,28 @@ fn name_loss(audit: &Audit) -> String {
     if audit.unread > 0 {
         parts.push(format_count(audit.unread, "unread record") + " of Kafka");
     }
+    if !cut.is_empty() {
+        parts.push(format!("the rows beyond the limit in {}", cut.join(", ")));
+    }
     parts.join(" and ")
+}
+
+/// Returns true if a ranking is cut, and no recount is under way that may bring its rows.
+pub fn has_open_cut(standings: &Standings) -> bool {
+    let mut rankings = standings.tallies.values();
+    !standings.cut.is_empty() && rankings.all(|ranking| ranking.gaps.catching_up.is_none())
+}
+
+/// Says which tallies lack rows, and what the organizer can do.
+pub fn describe_cut(standings: &Standings) -> String {
+    format!(
+        "rows are missing in `{}`, so the standings cannot become final\n\
+         to count them, raise `max_keys` in the contest file, and apply it again (if the ranking has fewer rows than that, \
+         first delete other contests, or have `tenant_row_megabytes` raised)\n\
+         to continue without them: marea contest accept-loss {}",
+        standings.cut.join("`, `"),
+        standings.contest
+    )
 }
 
 /// Says how many records of Kafka are unread, and what the organizer can do. `round` is the option that selects the round.

@@ -129,7 +129,7 @@ pub async fn audit(
     Ok(())
 }
 
-fn audit_rows(audit: &Audit) -> [(&'static str, String); 13] {
+fn audit_rows(audit: &Audit) -> [(&'static str, String); 14] {
     let totals = &audit.totals;
     let at_least = audit.in_flight.at_least;
     let in_flight = match audit.in_flight.at_most {
@@ -151,5 +151,6 @@ fn audit_rows(audit: &Audit) -> [(&'static str, String); 13] {
         ("in flight", in_flight),
         ("lost", audit.lost.to_string()),
         ("abandoned", audit.abandoned.to_string()),
+        ("late", audit.late.to_string()),
     ]
 }

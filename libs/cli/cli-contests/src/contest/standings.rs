@@ -47,7 +47,7 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
     query.extend(offset.as_deref().map(|offset| ("offset", offset)));
     query.extend(options.key.iter().map(|value| ("key", value.as_str())));
     if !options.watch {
-        return match client.standings(&options.contest, &query).await {
+        return match read_all_rows(client, options, &query).await {
             Ok(standings) => print_standings(standings, options, None, ui),
             Err(error) => Err(explain_failure(client, error, options).await),
         };
@@ -57,6 +57,43 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
         // The stream ends when the server restarts. If the server is gone, the next attempt reports it.
         tokio::time::sleep(RECONNECT_PAUSE).await;
     }
+}
+
+/// Reads as many rows as the options ask for. A large ranking takes several requests.
+async fn read_all_rows(
+    client: &Client,
+    options: &StandingsOptions,
+    query: &[(&str, &str)],
+) -> Result<Standings, client::Error> {
+    let mut standings = client.standings(&options.contest, query).await?;
+    if !options.key.is_empty() {
+        return Ok(standings);
+    }
+
+    let mut shown = Vec::from_iter(standings.tallies.keys().cloned());
+    if options.output.is_csv() {
+        shown.retain(|tally| tally == options.tally.as_ref().unwrap_or(&standings.board));
+    }
+
+    let mut has_changed = false;
+    for tally in shown {
+        while standings.tallies[&tally].rows.len() < options.top()
+            && let Some(mut later) = client.read_later_rows(&standings, &tally).await?
+            && let Some(page) = later.tallies.remove(&tally)
+            && let Some(ranking) = standings.tallies.get_mut(&tally)
+        {
+            has_changed |= later.version != standings.version;
+            ranking.total = page.total;
+            ranking.rows.extend(page.rows);
+        }
+    }
+
+    if has_changed {
+        report!(
+            "warning: ballots arrived meanwhile, so a row that has moved may be missing or repeated"
+        );
+    }
+    Ok(standings)
 }
 
 /// Converts a failed request for standings. If only the tally does not exist, the hint names the command that shows the
@@ -178,6 +215,9 @@ fn print_standings(
         removed = table.shorten(lines.saturating_sub(others), columns);
     }
     table.print(ui)?;
+    if super::loss::has_open_cut(&standings) && !options.watch {
+        report!("warning: {}", super::loss::describe_cut(&standings));
+    }
     print_notes(ranking, removed, ui)
 }
 

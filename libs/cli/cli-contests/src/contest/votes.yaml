@@ -12,10 +12,10 @@ fields:
   # days: {type: string, values: [Mon, Tue, Wed], max_choices: 2, renamed: {Monday: Mon}}
   # price: {type: decimal, decimals: 2, min: 0, max: 100}
 # Rankings: the number of ballots, or the `sum`, `average` or `best` value of a field, for each combination of field
-# values. With `order: ascending`, the lowest value wins. A tally has at most `max_keys` rows (default 10000); ballots
+# values. With `order: ascending`, the lowest value wins. A tally has at most `max_keys` rows (default 1000000); ballots
 # for further rows are added up together. To prevent made-up values, list the allowed ones in `values`.
 tallies:
-  songs:  {by: [song], max_keys: 1000}
+  songs:  {by: [song]}
   stars:  {title: Stars per song, by: [song], sum: stars}
   rock:   {title: Rock songs, by: [song], where: {genre: rock}}
 board: songs                     # the tally that standings show by default

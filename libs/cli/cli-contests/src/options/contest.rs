@@ -127,10 +127,11 @@ pub enum ContestCommand {
         #[arg(long, value_name = "N")]
         round: Option<Round>,
     },
-    /// Accept that ballots are lost, so that the standings can become final without them (organizers and administrators).
+    /// Accept that ballots or rows are lost, so that the standings can become final without them (organizers and administrators).
     ///
     /// Ballots are lost if a queue was purged, if the ballot log was restored from an older backup, or if records of
     /// Kafka were unread at the close. The standings name the loss from then on, and the audit log records who accepted it.
+    /// This also accepts that a ranking lacks the rows beyond its limit.
     AcceptLoss(AcceptLossOptions),
     /// Compare the ledger, the log and the counters of a contest (administrators only).
     Verify {
@@ -274,7 +275,7 @@ pub struct BallotLogOptions {
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<Timestamp>,
     /// Only ballots with this verdict.
-    #[arg(long, value_parser = ["counted", "over_limit", "replaced", "struck", "strike", "restore"])]
+    #[arg(long, value_parser = ["counted", "over_limit", "replaced", "struck", "late", "strike", "restore"])]
     pub verdict: Option<String>,
     /// Maximum number of ballots, 0 for all [default: 50; in CSV, all].
     #[arg(long, value_parser = parse_limit)]

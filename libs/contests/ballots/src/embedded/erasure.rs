@@ -2,17 +2,21 @@
 
 use std::time::{Duration, Instant};
 
-use contests::{Batch, LedgerEntry, forgetting::Forgetting};
-use rusqlite::{Connection, OptionalExtension as _, Transaction, params};
+use contests::{LedgerEntry, forgetting::Forgetting};
+use rusqlite::{Connection, Transaction, params};
 
-use super::{EmbeddedBallots, find_contest, log::decode_batch};
-use crate::{Error, key};
+use super::{EmbeddedBallots, find_contest, ids::edit_buckets, log::read_batch};
+use crate::{
+    Error,
+    ids::{BucketRequest, IdEdit, group_ids},
+    page_reader::select_named,
+};
 
 /// Label of the metrics.
 const OPERATION: &str = "erase";
 /// Statements that each delete a part of a large table, because other writers wait meanwhile.
 const DELETE_PARTS: [&str; 4] = [
-    "DELETE FROM ballot WHERE contest = ?1 AND key IN (SELECT key FROM ballot WHERE contest = ?1 LIMIT 5000)",
+    "DELETE FROM id_bucket WHERE contest = ?1 AND key IN (SELECT key FROM id_bucket WHERE contest = ?1 LIMIT 5000)",
     "DELETE FROM claim WHERE contest = ?1 AND voter IN (SELECT voter FROM claim WHERE contest = ?1 LIMIT 5000)",
     "DELETE FROM log WHERE number IN (SELECT number FROM log WHERE contest = ?1 LIMIT 100)",
     "DELETE FROM entry WHERE number IN (SELECT number FROM entry WHERE contest = ?1 LIMIT 500)",
@@ -37,6 +41,9 @@ pub(super) async fn delete_round(
 
 /// Returns true if nothing is left. The round's number is freed last, because another round may get it.
 fn delete_part(tx: &Transaction<'_>, contest: &str) -> rusqlite::Result<bool> {
+    if tx.execute("DELETE FROM seal WHERE contest = ?1", [contest])? > 0 {
+        ::embedded::note_erasure(tx)?;
+    }
     let Some(contest) = find_contest(tx, contest)? else {
         return Ok(true);
     };
@@ -46,7 +53,7 @@ fn delete_part(tx: &Transaction<'_>, contest: &str) -> rusqlite::Result<bool> {
             return Ok(false);
         }
     }
-    for table in ["claim_period", "tally_key", "contest_slot"] {
+    for table in ["claim_period", "tally_key"] {
         tx.execute(
             &format!("DELETE FROM {table} WHERE contest = ?1"),
             [contest],
@@ -86,52 +93,38 @@ fn find_batches(db: &Connection, contest: &str, voter: &Forgetting) -> rusqlite:
     let Some(contest) = find_contest(db, contest)? else {
         return Ok(vec![]);
     };
-    let mut select = db.prepare_cached("SELECT number, body FROM log WHERE contest = ?1")?;
+    let mut select =
+        db.prepare_cached("SELECT body, verdicts, number FROM log WHERE contest = ?1")?;
     let mut rows = select.query([contest])?;
     let mut numbers = Vec::new();
     while let Some(row) = rows.next()? {
-        if !list_keys(&decode_batch(row.get_ref(1)?.as_blob()?)?, voter).is_empty() {
-            numbers.push(row.get(0)?);
+        let (batch, _) = read_batch(row)?;
+        let mut ballots = batch.ballots.iter();
+        if ballots.any(|one| voter.concerns(&batch, one.tenant, one.voter, batch.values(one))) {
+            numbers.push(row.get(2)?);
         }
     }
     Ok(numbers)
 }
 
-/// Returns the keys of the ballots that name the voter.
-fn list_keys(batch: &Batch<'_>, voter: &Forgetting) -> Vec<Vec<u8>> {
-    let own = batch
-        .ballots
-        .iter()
-        .filter(|one| voter.concerns(batch, one.tenant, one.voter, batch.values(one)));
-    own.map(|ballot| key::encode_key(ballot.tenant, &ballot.id))
-        .collect()
-}
-
 /// Returns the number of changed rows of the log, which has no duplicates.
 fn rewrite_batch(tx: &Transaction<'_>, number: i64, voter: &Forgetting) -> rusqlite::Result<u64> {
-    let mut select = tx.prepare_cached("SELECT contest, body FROM log WHERE number = ?1")?;
-    let row = select
-        .query_row([number], |row| {
-            Ok((row.get::<_, i64>(0)?, row.get::<_, Vec<u8>>(1)?))
-        })
-        .optional()?;
-    let Some((contest, body)) = row else {
+    let mut select =
+        tx.prepare_cached("SELECT body, verdicts, contest FROM log WHERE number = ?1")?;
+    let mut rows = select.query([number])?;
+    let Some(row) = rows.next()? else {
         return Ok(0);
     };
-    let batch = decode_batch(&body)?;
+    let (batch, verdicts) = read_batch(row)?;
+
+    let named = group_ids([(&batch, &select_named(&batch, &verdicts, voter)[..])]);
+    let cleared = edit_buckets(tx, row.get(2)?, IdEdit::ClearDigest, named)?;
     tx.execute(
         "UPDATE log SET body = ?2 WHERE number = ?1",
         params![number, voter.rewrite_batch(&batch)],
     )?;
     ::embedded::note_erasure(tx)?;
-    // The digest would confirm a guess of the name.
-    let sql =
-        "UPDATE ballot SET digest = 0 WHERE contest = ?1 AND key = ?2 AND log = ?3 AND digest != 0";
-    let mut clear_digest = tx.prepare_cached(sql)?;
-    list_keys(&batch, voter)
-        .iter()
-        .map(|key| Ok(clear_digest.execute(params![contest, key, number])? as u64))
-        .sum()
+    Ok(cleared.iter().map(BucketRequest::count_done).sum())
 }
 
 fn delete_places(tx: &Transaction<'_>, contest: &str, voter: &Forgetting) -> rusqlite::Result<()> {

@@ -1,14 +1,14 @@
 //! Tables of the ledger.
 
-use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
-use contests::{LedgerEntry, audit::ProducerSummary, standings::Totals};
+use contests::{EntryNumbers, LedgerEntry, audit::ProducerSummary, standings::Totals};
 use jiff::Timestamp;
 use rusqlite::{Connection, OptionalExtension, Transaction, params, types::Type};
 use uuid::Uuid;
 
 use super::{find_contest, find_or_add_contest};
-use crate::{LedgerContest, LedgerSums, StoredEntry};
+use crate::{LedgerContest, LedgerSums, StoredEntry, pages::MAX_PAGE_ENTRIES};
 
 /// Page size at which reading stops, in bytes. One entry can have megabytes if its tallies have thousands of keys.
 const PAGE_BYTES: usize = 1 << 20;
@@ -17,7 +17,6 @@ const PAGE_BYTES: usize = 1 << 20;
 pub(super) struct EntryRow {
     entry: LedgerEntry,
     body: Vec<u8>,
-    added: i64,
 }
 
 impl EntryRow {
@@ -26,35 +25,32 @@ impl EntryRow {
         Self {
             entry: entry.clone(),
             body,
-            added: Timestamp::now().as_millisecond(),
         }
     }
 }
 
 pub(super) fn write_entry(tx: &Transaction<'_>, row: EntryRow) -> rusqlite::Result<StoredEntry> {
-    let select = "SELECT body, mark FROM entry WHERE batch = ?1";
     let stored = tx
-        .prepare_cached(select)?
-        .query_row([row.entry.batch.as_bytes()], read_stored_entry)
+        .prepare_cached("SELECT body FROM entry WHERE batch = ?1")?
+        .query_row([row.entry.batch.as_bytes()], read_entry)
         .optional()?;
-    if let Some(stored) = stored {
-        return Ok(stored);
+    if let Some(entry) = stored {
+        return Ok(StoredEntry {
+            entry,
+            is_new: false,
+        });
     }
-    let EntryRow { entry, body, added } = row;
+
+    let EntryRow { entry, body } = row;
     let contest = find_or_add_contest(tx, &entry.contest)?;
     tx.prepare_cached(
-        "INSERT INTO contest_slot (contest, slot) VALUES (?1, ?2) ON CONFLICT DO NOTHING",
-    )?
-    .execute(params![contest, entry.slot])?;
-    tx.prepare_cached(
-        "INSERT INTO entry (batch, contest, slot, producer, place, cumulative, confirmed, last, time, ballots,
-           counted, duplicate, conflicting, over_limit, dead, added, body)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)",
+        "INSERT INTO entry (batch, contest, producer, place, cumulative, confirmed, last, time, ballots,
+           counted, duplicate, conflicting, over_limit, dead, body, slot, added)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, 0, 0)",
     )?
     .execute(params![
         entry.batch.as_bytes(),
         contest,
-        entry.slot,
         entry.producer.as_bytes(),
         to_i64(entry.number),
         to_i64(entry.cumulative),
@@ -67,12 +63,10 @@ pub(super) fn write_entry(tx: &Transaction<'_>, row: EntryRow) -> rusqlite::Resu
         to_i64(entry.conflicting),
         to_i64(entry.over_limit),
         to_i64(entry.dead),
-        added,
         body,
     ])?;
     Ok(StoredEntry {
         entry,
-        durable_generation: 0,
         is_new: true,
     })
 }
@@ -93,31 +87,20 @@ pub(super) fn to_limit(limit: usize) -> i64 {
     i64::try_from(limit).unwrap_or(i64::MAX)
 }
 
-fn decode_entry(body: &[u8]) -> rusqlite::Result<LedgerEntry> {
-    serde_json::from_slice(body)
+/// Reads the entry whose body is in the first column.
+fn read_entry(row: &rusqlite::Row<'_>) -> rusqlite::Result<LedgerEntry> {
+    serde_json::from_slice(row.get_ref(0)?.as_blob()?)
         .map_err(|e| rusqlite::Error::FromSqlConversionFailure(0, Type::Blob, Box::new(e)))
 }
 
-fn read_stored_entry(row: &rusqlite::Row<'_>) -> rusqlite::Result<StoredEntry> {
-    let entry = decode_entry(row.get_ref(0)?.as_blob()?)?;
-    Ok(StoredEntry {
-        entry,
-        durable_generation: row.get(1)?,
-        is_new: false,
-    })
-}
-
-/// Reads rows until the page is full. The first column must be an entry's body.
-fn read_page<T>(
-    mut rows: rusqlite::Rows<'_>,
-    read: impl Fn(&rusqlite::Row<'_>) -> rusqlite::Result<T>,
-) -> rusqlite::Result<Vec<T>> {
+/// Reads entries until the page is full.
+fn read_page(mut rows: rusqlite::Rows<'_>) -> rusqlite::Result<Vec<LedgerEntry>> {
     let mut page = Vec::new();
     let mut bytes = 0;
-    while bytes < PAGE_BYTES {
+    while bytes < PAGE_BYTES && page.len() < MAX_PAGE_ENTRIES {
         let Some(row) = rows.next()? else { break };
         bytes += row.get_ref(0)?.as_blob()?.len();
-        page.push(read(row)?);
+        page.push(read_entry(row)?);
     }
     Ok(page)
 }
@@ -131,115 +114,76 @@ pub(super) fn list_entries(
     db: &Connection,
     contest: &str,
     after: Option<Uuid>,
-    limit: usize,
-) -> rusqlite::Result<Vec<StoredEntry>> {
-    let Some(contest) = find_contest(db, contest)? else {
-        return Ok(vec![]);
-    };
-    let sql =
-        "SELECT body, mark FROM entry WHERE contest = ?1 AND batch > ?2 ORDER BY batch LIMIT ?3";
-    read_page(
-        db.prepare_cached(sql)?
-            .query(params![contest, lower_bound(after), to_limit(limit)])?,
-        read_stored_entry,
-    )
+) -> rusqlite::Result<Vec<LedgerEntry>> {
+    let sql = "SELECT body FROM entry WHERE contest = ?1 AND batch > ?2 ORDER BY batch";
+    let parameters = params![find_contest(db, contest)?, lower_bound(after)];
+    read_page(db.prepare_cached(sql)?.query(parameters)?)
+}
+
+pub(super) fn list_numbered(
+    db: &Connection,
+    contest: &str,
+    producer: Uuid,
+    numbers: RangeInclusive<u64>,
+) -> rusqlite::Result<Vec<LedgerEntry>> {
+    let sql = "SELECT body FROM entry WHERE contest = ?1 AND producer = ?2 AND place BETWEEN ?3 AND ?4 ORDER BY place";
+    let [first, last] = [*numbers.start(), *numbers.end()].map(to_i64);
+    let parameters = params![find_contest(db, contest)?, producer.as_bytes(), first, last];
+    read_page(db.prepare_cached(sql)?.query(parameters)?)
 }
 
 pub(super) fn find_entry(
     db: &Connection,
     contest: &str,
     batch: Uuid,
-) -> rusqlite::Result<Option<StoredEntry>> {
-    let Some(contest) = find_contest(db, contest)? else {
-        return Ok(None);
-    };
-    let sql = "SELECT body, mark FROM entry WHERE batch = ?1 AND contest = ?2";
-    db.prepare_cached(sql)?
-        .query_row(params![batch.as_bytes(), contest], read_stored_entry)
+) -> rusqlite::Result<Option<LedgerEntry>> {
+    db.prepare_cached("SELECT body FROM entry WHERE batch = ?1 AND contest = ?2")?
+        .query_row(
+            params![batch.as_bytes(), find_contest(db, contest)?],
+            read_entry,
+        )
         .optional()
 }
 
-pub(super) fn list_entries_by_durable_generation(
-    db: &Connection,
-    contest: &str,
-    generation: u32,
-    before: Timestamp,
-    after: Option<Uuid>,
-    limit: usize,
-) -> rusqlite::Result<Vec<LedgerEntry>> {
-    let Some(contest) = find_contest(db, contest)? else {
-        return Ok(vec![]);
-    };
+pub(super) fn list_numbers(db: &Connection, contest: &str) -> rusqlite::Result<EntryNumbers> {
+    let contest = find_contest(db, contest)?;
     let sql =
-        "SELECT body FROM entry WHERE contest = ?1 AND mark = ?2 AND batch > ?3 AND added < ?4
-               ORDER BY batch LIMIT ?5";
-    let parameters = params![
-        contest,
-        generation,
-        lower_bound(after),
-        before.as_millisecond(),
-        to_limit(limit)
-    ];
-    read_page(db.prepare_cached(sql)?.query(parameters)?, |row| {
-        decode_entry(row.get_ref(0)?.as_blob()?)
-    })
+        "SELECT producer, count(*), max(place) FROM entry WHERE contest = ?1 GROUP BY producer";
+    let mut select = db.prepare_cached(sql)?;
+    let mut producers = select.query([contest])?;
+
+    let mut numbers = EntryNumbers::default();
+    while let Some(row) = producers.next()? {
+        let (producer, highest) = (read_uuid(row, 0)?, read_count(row, 2)?);
+        if read_count(row, 1)? == highest {
+            numbers.insert(producer, 1..=highest);
+            continue;
+        }
+
+        let mut select =
+            db.prepare_cached("SELECT place FROM entry WHERE contest = ?1 AND producer = ?2")?;
+        for number in select.query_map(params![contest, producer.as_bytes()], |row| {
+            read_count(row, 0)
+        })? {
+            let number = number?;
+            numbers.insert(producer, number..=number);
+        }
+    }
+    Ok(numbers)
 }
 
-pub(super) fn mark_durable(
-    tx: &Transaction<'_>,
-    contest: &str,
-    generation: u32,
-    batches: &[Uuid],
-) -> rusqlite::Result<()> {
-    let contest = find_or_add_contest(tx, contest)?;
-    let sql = "UPDATE entry SET mark = ?1 WHERE batch = ?2 AND contest = ?3 AND mark < ?1";
-    let mut update = tx.prepare_cached(sql)?;
-    batches.iter().try_for_each(|batch| {
-        update
-            .execute(params![generation, batch.as_bytes(), contest])
-            .map(drop)
-    })
-}
-
-pub(super) fn count_durable_entries(
-    db: &Connection,
-    contest: &str,
-    generation: u32,
-) -> rusqlite::Result<BTreeMap<u16, u64>> {
-    let Some(contest) = find_contest(db, contest)? else {
-        return Ok(BTreeMap::new());
-    };
-    let sql =
-        "SELECT slot, (SELECT count(*) FROM entry e WHERE e.contest = s.contest AND e.slot = s.slot AND mark >= ?2)
-               FROM contest_slot s WHERE contest = ?1";
+/// Leaves out contests with logged ballots but no entry yet.
+pub(super) fn list_contests(db: &Connection) -> rusqlite::Result<Vec<LedgerContest>> {
+    let sql = "SELECT name, generation FROM contest
+               WHERE EXISTS (SELECT 1 FROM entry WHERE entry.contest = contest.number) ORDER BY name";
     db.prepare_cached(sql)?
-        .query_map(params![contest, generation], |row| {
-            Ok((row.get(0)?, read_count(row, 1)?))
+        .query_map([], |row| {
+            Ok(LedgerContest {
+                name: row.get(0)?,
+                generation: row.get(1)?,
+            })
         })?
         .collect()
-}
-
-pub(super) fn list_contests(db: &Connection) -> rusqlite::Result<Vec<LedgerContest>> {
-    let mut slots =
-        db.prepare_cached("SELECT slot FROM contest_slot WHERE contest = ?1 ORDER BY slot")?;
-    let mut known = Vec::new();
-    let mut all =
-        db.prepare_cached("SELECT number, name, generation FROM contest ORDER BY name")?;
-    let mut rows = all.query([])?;
-    while let Some(row) = rows.next()? {
-        let number: i64 = row.get(0)?;
-        let slots = slots
-            .query_map([number], |row| row.get(0))?
-            .collect::<rusqlite::Result<_>>()?;
-        known.push(LedgerContest {
-            name: row.get(1)?,
-            generation: row.get(2)?,
-            slots,
-        });
-    }
-    // A contest with logged ballots but no entry yet is not listed.
-    known.retain(|contest| !contest.slots.is_empty());
-    Ok(known)
 }
 
 pub(super) fn start_generation(

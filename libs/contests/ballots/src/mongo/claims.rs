@@ -9,9 +9,10 @@ use std::{
 
 use contests::batch::BatchHeader;
 use futures::{TryStreamExt, future::BoxFuture};
-use mongodb::bson::{Bson, DateTime, Document, doc};
+use mongodb::bson::{DateTime, RawDocumentBuf, doc, raw::cstr, rawdoc};
+use uuid::Uuid;
 
-use super::{MAX_COMMAND_DOCUMENTS, Store, invalid_field, unique::insert_new};
+use super::{MAX_COMMAND_DOCUMENTS, Store, erasure::match_prefix, invalid_field};
 use crate::{Error, key::VoterName, voter_limit::VoterLimit};
 
 /// Position of a ballot among those that are inserted together.
@@ -32,9 +33,7 @@ pub(super) struct Claim {
     /// Like `voter_key`, with other spellings of the name.
     other_keys: Vec<String>,
     limit: VoterLimit,
-    /// `_id` of the ballot in the log.
-    row_id: String,
-    /// Batch and position, which identify a redelivered ballot. Its `_id` does not: the log may delete the ballot while
+    /// Batch and position, which identify a redelivered ballot. Its id does not: the log may delete the ballot while
     /// its place still exists, and then a new ballot may use the same id.
     ballot: String,
 }
@@ -48,7 +47,6 @@ impl Claim {
         position: BallotPosition,
         limit: VoterLimit,
         voter: &str,
-        row_id: &str,
     ) -> Self {
         let key = |name: &str| format!("{}/{}/{name}", header.contest, limit.period);
         let VoterName { name, others } = VoterName::new(voter);
@@ -57,26 +55,24 @@ impl Claim {
             voter_key: key(&name),
             other_keys: others.iter().map(|other| key(other)).collect(),
             limit,
-            row_id: row_id.to_owned(),
             ballot: format!("{}/{}", header.batch.simple(), position.ballot),
         }
     }
 
-    fn place_document(&self, place: usize) -> Document {
+    fn place_document(&self, place: usize) -> RawDocumentBuf {
         let Self {
             voter_key, ballot, ..
         } = self;
-        let mut row =
-            doc! { "_id": format!("{voter_key}/{place}"), "voter": voter_key, "ballot": ballot };
+        let mut row = rawdoc! { "_id": format!("{voter_key}/{place}"), "voter": voter_key.as_str(), "ballot": ballot.as_str() };
         if let Some(expire) = self.limit.places_expire {
-            row.insert("ends", DateTime::from_millis(expire));
+            row.append(cstr!("ends"), DateTime::from_millis(expire));
         }
         row
     }
 }
 
-/// Claims places for ballots in this order. Marks the ballots that get none as over the limit, and returns their
-/// positions. Several processes may do this for the same ballots at once: a ballot is over the limit only if all places
+/// Claims places for ballots in this order. Returns the positions of those that get none.
+/// Several processes may do this for the same ballots at once: a ballot is over the limit only if all places
 /// belong to other ballots, and the unique key `ballot` keeps a ballot from getting two places.
 pub(super) fn claim_places(
     store: &Store,
@@ -92,11 +88,11 @@ pub(super) fn claim_places(
                 rejected,
             } = choose_places(&taken, pending);
             over_limit.extend(rejected);
-            let rows: Vec<Document> = attempts
+            let rows: Vec<_> = attempts
                 .iter()
                 .map(|attempt| attempt.claim.place_document(attempt.place))
                 .collect();
-            let refused = insert_new(&store.collections().claims, rows.iter().collect()).await?;
+            let refused = store.collections().claims.insert_new(&rows).await?;
             // Another process was faster, perhaps with the same ballots.
             pending = deferred;
             pending.extend(
@@ -107,20 +103,14 @@ pub(super) fn claim_places(
             // Restores the order of each voter's ballots.
             pending.sort_by_key(|claim| claim.position);
         }
-        let ids: Vec<Bson> = over_limit
-            .iter()
-            .map(|claim| Bson::from(claim.row_id.as_str()))
-            .collect();
-        for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
-            let update = doc! { "$set": { "over_limit": true } };
-            store
-                .collections()
-                .ballots
-                .update_many(doc! { "_id": { "$in": chunk } }, update)
-                .await?;
-        }
         Ok(over_limit.into_iter().map(|claim| claim.position).collect())
     })
+}
+
+/// Frees the places of a batch's ballots.
+pub(super) async fn release_places(store: &Store, batch: Uuid) -> Result<(), Error> {
+    let places = doc! { "ballot": match_prefix(&batch.simple().to_string()) };
+    store.collections().claims.delete([places]).await.map(drop)
 }
 
 /// Ballots by their place.

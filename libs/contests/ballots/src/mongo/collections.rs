@@ -2,9 +2,9 @@
 
 use std::sync::OnceLock;
 
-use mongodb::{Client, Collection, Database, bson::Document, options::ClientOptions};
+use mongodb::{Client, Database, options::ClientOptions};
 
-use super::Store;
+use super::{Store, commands::TimedCollection};
 use crate::Error;
 
 /// Database if the URL names none.
@@ -18,14 +18,24 @@ const STALE_PRIMARY: &str = "primary marked stale due to electionId";
 #[derive(Debug)]
 pub(super) struct Collections {
     pub(super) database: Database,
-    pub(super) ballots: Collection<Document>,
-    pub(super) claims: Collection<Document>,
+    /// The log.
+    pub(super) batches: TimedCollection,
+    /// Buckets of used ids.
+    pub(super) ids: TimedCollection,
+    /// The log of formats up to 7, until it is migrated.
+    pub(super) old_ballots: TimedCollection,
+    /// Places of voters.
+    pub(super) claims: TimedCollection,
     /// Keys for which tallies have counters.
-    pub(super) keys: Collection<Document>,
-    pub(super) ledger: Collection<Document>,
-    pub(super) contests: Collection<Document>,
-    /// Ingest processes by contest.
-    pub(super) producers: Collection<Document>,
+    pub(super) keys: TimedCollection,
+    pub(super) ledger: TimedCollection,
+    pub(super) contests: TimedCollection,
+    /// A digest of the name of each deleted round, so that no process takes its missing entries for a lost database.
+    pub(super) deleted: TimedCollection,
+    pub(super) leases: TimedCollection,
+    /// Reports of processes, which are replaced constantly and useless once old.
+    pub(super) reports: TimedCollection,
+    pub(super) seals: TimedCollection,
     /// The same through a newer client. Running operations still borrow this one.
     successor: OnceLock<Box<Self>>,
 }
@@ -37,14 +47,19 @@ impl Collections {
             .as_deref()
             .unwrap_or(DEFAULT_DATABASE);
         let database = Client::with_options(options.clone())?.database(name);
-        let collection = |name| database.collection::<Document>(name);
+        let collection = |name| TimedCollection::open(&database, name);
         Ok(Self {
-            ballots: collection("ballots"),
+            batches: collection("batches"),
+            ids: collection("ids"),
+            old_ballots: collection("old_ballots"),
+            deleted: collection("deleted"),
+            leases: collection("leases"),
+            reports: TimedCollection::open_volatile(&database, "hands"),
             claims: collection("claims"),
             keys: collection("keys"),
             ledger: collection("ledger"),
             contests: collection("contests"),
-            producers: collection("producers"),
+            seals: collection("seals"),
             successor: OnceLock::new(),
             database,
         })

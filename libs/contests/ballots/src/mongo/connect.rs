@@ -4,7 +4,7 @@ use std::{sync::Arc, sync::atomic::AtomicBool, time::Duration};
 
 use mongodb::options::{ClientOptions, ReadConcern, SelectionCriteria, WriteConcern};
 
-use super::{ConnectError, MongoBallots, Store, collections::Collections, indexes, sharding};
+use super::{ConnectError, MongoBallots, Store, collections::Collections, sharding, upgrade};
 use crate::read_permits::{self, ReadPermits};
 
 /// Timeout for finding a server. Replica sets elect a primary within seconds, and callers retry.
@@ -45,9 +45,7 @@ impl MongoBallots {
         let store = Store::open(options).map_err(|_| ConnectError::Url)?;
         // First, because some indexes cannot be created in a wrongly sharded collection.
         sharding::check_sharding(&store.collections().database).await?;
-        indexes::create_indexes(&store)
-            .await
-            .map_err(ConnectError::from_driver)?;
+        Box::pin(upgrade::prepare_database(&store)).await?;
         Ok(Self(Arc::new(store)))
     }
 }
@@ -59,6 +57,7 @@ impl Store {
             options,
             memory: parking_lot::Mutex::default(),
             lacks_indexes: AtomicBool::new(false),
+            has_old_log: AtomicBool::new(false),
             down: AtomicBool::new(false),
             searches: ReadPermits::default(),
             receipts: super::receipts::Questions::default(),

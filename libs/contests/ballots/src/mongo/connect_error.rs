@@ -27,6 +27,12 @@ pub enum ConnectError {
     /// The collections are sharded in a way that could count ballots twice, or their shard keys cannot be read.
     #[error("MongoDB is sharded in a way that could count ballots twice: {0}")]
     Sharding(String),
+    /// A backup of an older format was restored over a newer log.
+    #[error(
+        "MongoDB has the collection `ballots` of an older version next to a newer log, as after restoring an old backup; \
+         stop tally, drop the whole database, and restore the backup again"
+    )]
+    MixedFormats,
 }
 
 impl ConnectError {

@@ -2,41 +2,46 @@
 
 use std::time::{Duration, Instant};
 
-use contests::{LedgerEntry, definition::JUDGE_FIELD, forgetting::Forgetting};
+use contests::{Batch, LedgerEntry, forgetting::Forgetting};
 use futures::{TryStreamExt as _, future::BoxFuture};
-use mongodb::{
-    Collection,
-    bson::{Document, doc},
-};
+use mongodb::bson::{Document, RawBsonRef, RawDocument, doc, raw::cstr, rawdoc};
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    LONG_TIMEOUT, Store, apply_timeout, fields::encode_increments, invalid_field, to_binary,
+    LONG_TIMEOUT, Store,
+    batch_document::{LoggedBatch, encode_batch},
+    commands::{TimedCollection, apply_timeout},
+    fields::encode_increments,
+    ids::edit_buckets,
+    invalid_field,
+    log::BatchScan,
+    to_binary,
 };
-use crate::Error;
+use crate::{
+    Error,
+    ids::{IdEdit, group_ids, is_logged},
+    page_reader::{LogPosition, select_named},
+};
 
-/// Documents per delete command. MongoDB continues a command after its client has ended, so each must be short.
+/// Documents per delete command, so that each is short.
 const CHUNK_DOCUMENTS: u32 = 5_000;
-
-/// Has a digest of the name of each deleted round, so that no process takes its missing entries for a lost database.
-fn marker_collection(store: &Store) -> Collection<Document> {
-    store.collections().database.collection("deleted")
-}
 
 fn marker(contest: &str) -> Document {
     doc! { "_id": format!("{:x}", u128::from_be_bytes(*Sha256::digest(contest).first_chunk().expect("32 bytes"))) }
 }
 
 pub(super) async fn is_deleted(store: &Store, contest: &str) -> Result<bool, Error> {
-    Ok(marker_collection(store)
+    Ok(store
+        .collections()
+        .deleted
         .find_one(marker(contest))
         .await?
         .is_some())
 }
 
-/// Matches the texts that begin with the name of a round and a slash, after which `0` sorts.
-fn match_prefix(contest: &str) -> Document {
-    doc! { "$gte": format!("{contest}/"), "$lt": format!("{contest}0") }
+/// Matches the texts that begin with a name and a slash, after which `0` sorts.
+pub(super) fn match_prefix(name: &str) -> Document {
+    doc! { "$gte": format!("{name}/"), "$lt": format!("{name}0") }
 }
 
 pub(super) fn delete_round<'a>(
@@ -46,18 +51,19 @@ pub(super) fn delete_round<'a>(
 ) -> BoxFuture<'a, Result<bool, Error>> {
     Box::pin(async move {
         let began = Instant::now();
-        marker_collection(store)
-            .replace_one(marker(contest), marker(contest))
-            .upsert(true)
+        store
+            .collections()
+            .deleted
+            .upsert(marker(contest), marker(contest))
             .await?;
 
         let all = store.collections();
         let by_field = doc! { "contest": contest };
         let by_id = doc! { "_id": match_prefix(contest) };
         for (collection, filter) in [
-            (&all.ballots, &by_field),
+            (&all.batches, &by_field),
+            (&all.ids, &by_id),
             (&all.ledger, &by_field),
-            (&all.producers, &by_field),
             (&all.claims, &by_id),
             (&all.keys, &by_id),
         ] {
@@ -68,14 +74,15 @@ pub(super) fn delete_round<'a>(
             }
         }
 
+        all.seals.delete([doc! { "_id": contest }]).await?;
         // Last, so that sweeps find a round whose deletion was interrupted.
-        all.contests.delete_one(doc! { "_id": contest }).await?;
+        all.contests.delete([doc! { "_id": contest }]).await?;
         Ok(true)
     })
 }
 
 /// Returns false if nothing was left.
-async fn delete_chunk(collection: &Collection<Document>, filter: Document) -> Result<bool, Error> {
+async fn delete_chunk(collection: &TimedCollection, filter: Document) -> Result<bool, Error> {
     let find = collection.find(filter).projection(doc! { "_id": 1 });
     let mut rows = find
         .limit(CHUNK_DOCUMENTS.into())
@@ -89,9 +96,7 @@ async fn delete_chunk(collection: &Collection<Document>, filter: Document) -> Re
         return Ok(false);
     }
 
-    collection
-        .delete_many(doc! { "_id": { "$in": ids } })
-        .await?;
+    collection.delete([doc! { "_id": { "$in": ids } }]).await?;
     Ok(true)
 }
 
@@ -101,9 +106,8 @@ pub(super) fn forget_voter<'a>(
     voter: &'a Forgetting,
 ) -> BoxFuture<'a, Result<u64, Error>> {
     Box::pin(async move {
-        let ballots = &store.collections().ballots;
         let names: Vec<&String> = voter.pseudonyms.keys().collect();
-        let mut wanted = vec![doc! { "voter": { "$in": names } }];
+        let mut wanted = vec![doc! { "voters": { "$in": names } }];
         // Only this side can compare texts in all their spellings.
         wanted.extend(
             voter
@@ -111,18 +115,22 @@ pub(super) fn forget_voter<'a>(
                 .iter()
                 .map(|name| doc! { format!("fields.{name}"): { "$exists": true } }),
         );
-        let mut rows = ballots
-            .find(doc! { "contest": contest, "$or": wanted })
-            .await?;
+
+        let mut scan = BatchScan::new(
+            doc! { "contest": contest, "$or": wanted },
+            LogPosition::before(None),
+        );
         let mut forgotten = 0;
-        while let Some(row) = rows.try_next().await? {
-            if let Some(change) = describe_change(&row, voter)? {
-                forgotten += ballots
-                    .update_one(doc! { "_id": row.get("_id") }, change)
-                    .await?
-                    .modified_count;
+        loop {
+            let documents = scan.read_next(store).await?;
+            for document in &documents {
+                forgotten += rewrite_batch(store, document, voter).await?;
+            }
+            if documents.is_empty() {
+                break;
             }
         }
+
         // The voter of a place is the round, the period and the name.
         let claims = &store.collections().claims;
         let name = doc! { "$substrBytes": ["$voter", { "$add": [
@@ -131,46 +139,65 @@ pub(super) fn forget_voter<'a>(
         let names: Vec<&String> = voter.pseudonyms.keys().collect();
         let is_own = doc! { "$in": [name, { "$literal": names }] };
         claims
-            .delete_many(doc! { "voter": match_prefix(contest), "$expr": is_own })
+            .delete([doc! { "voter": match_prefix(contest), "$expr": is_own }])
             .await?;
         Ok(forgotten)
     })
 }
 
-/// Returns the update of a ballot's document; `None` if it is not the voter's.
-fn describe_change(row: &Document, voter: &Forgetting) -> Result<Option<Document>, Error> {
-    let tenant = row.get_str("caller").map_err(|_| invalid_field("caller"))?;
-    let pseudonym = row
-        .get_str("voter")
-        .ok()
-        .and_then(|name| voter.find_pseudonym(tenant, name));
-    let fields = row
-        .get_document("fields")
-        .map_err(|_| invalid_field("fields"))?;
-    let is_named = fields.iter().any(|(name, value)| {
-        value
-            .as_str()
-            .is_some_and(|text| voter.is_named_by(name, text))
-    });
-    if pseudonym.is_none() && !is_named {
-        return Ok(None);
+/// Returns the number of the voter's ballots in a batch.
+async fn rewrite_batch(
+    store: &Store,
+    stored: &RawDocument,
+    voter: &Forgetting,
+) -> Result<u64, Error> {
+    let LoggedBatch {
+        batch,
+        verdicts,
+        positions,
+    } = LoggedBatch::decode(stored)?;
+    let named = select_named(&batch, &verdicts, voter);
+    let count = named.iter().filter(|verdict| is_logged(**verdict)).count();
+    if count == 0 {
+        return Ok(0);
     }
 
-    let mut fields = fields.clone();
-    for name in &voter.erased_fields {
-        fields.remove(name);
-    }
+    // The digests first, because only the old batch shows which they are.
+    edit_buckets(
+        store,
+        IdEdit::ClearDigest,
+        group_ids([(&batch, &named[..])]),
+    )
+    .await?;
 
-    // The digest would confirm a guess of the name.
-    let mut changes = doc! { "digest": 0_i64 };
-    if let Some(pseudonym) = pseudonym {
-        changes.insert("voter", pseudonym);
-        if voter.renames_judge && fields.get_str(JUDGE_FIELD).is_ok() {
-            fields.insert(JUDGE_FIELD, pseudonym);
-        }
+    let body = voter.rewrite_batch(&batch);
+    let rewritten = Batch::decode_logged(&body).map_err(|error| Error(error.to_string()))?;
+    let document =
+        encode_batch(&rewritten, &verdicts, &positions)?.ok_or_else(|| invalid_field("ids"))?;
+
+    // A process that was paused must not bring back a voter whom another one has forgotten since.
+    let mut unchanged = rawdoc! { "_id": to_binary(batch.header.batch) };
+    for name in [cstr!("voters"), cstr!("fields"), cstr!("codes")] {
+        let mut equal = rawdoc! {};
+        equal.append(
+            cstr!("$eq"),
+            stored.get(name).ok().flatten().unwrap_or(RawBsonRef::Null),
+        );
+        unchanged.append(name, &*equal);
     }
-    changes.insert("fields", fields);
-    Ok(Some(doc! { "$set": changes }))
+    let replacement = rawdoc! { "q": unchanged, "u": document };
+    if store
+        .collections()
+        .batches
+        .update_each(&[replacement])
+        .await?
+        == 0
+    {
+        return Err(Error(
+            "a batch has changed while a voter was removed from it".to_owned(),
+        ));
+    }
+    Ok(count as u64)
 }
 
 pub(super) async fn replace_increments(store: &Store, entry: &LedgerEntry) -> Result<(), Error> {

@@ -1,6 +1,6 @@
 //! Describes errors of the driver, and logs outages.
 
-use std::{collections::BTreeSet, sync::atomic::Ordering};
+use std::sync::atomic::Ordering;
 
 use mongodb::error::{ErrorKind, WriteFailure};
 
@@ -20,19 +20,6 @@ impl From<mongodb::error::Error> for Error {
 /// Describes an error for the logs. The driver's own text can contain ballots and names of voters.
 fn describe_error(error: &mongodb::error::Error) -> String {
     match error.kind.as_ref() {
-        ErrorKind::InsertMany(failed) => {
-            let errors = failed.write_errors.as_deref().unwrap_or_default();
-            let codes: BTreeSet<i32> = errors.iter().map(|error| error.code).collect();
-            let concern = failed
-                .write_concern_error
-                .as_ref()
-                .map(|error| format!(", {}", error.code_name));
-            format!(
-                "{} inserts failed with codes {codes:?}{}",
-                errors.len(),
-                concern.unwrap_or_default()
-            )
-        }
         ErrorKind::Write(WriteFailure::WriteError(error)) => {
             format!("a write failed with code {}", error.code)
         }

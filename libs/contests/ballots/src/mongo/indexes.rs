@@ -1,8 +1,7 @@
 //! Creates the indexes.
 //!
-//! Inserts limit the counting rate, and each index slows them down. So searches of the log have only the key and
-//! `{contest, time, _id}`, and a search for a rare value in a long log needs `since` and `until`. MongoDB also uses an
-//! index that an operator adds: `db.ballots.createIndex({contest: 1, "fields.name": 1, time: -1, _id: -1})`.
+//! The log has only the index `{contest, time, _id}`, so a search for a rare value in a long log needs `since` and
+//! `until`. MongoDB also uses one that an operator adds for `fields.NAME` or `voters`.
 
 use std::time::Duration;
 
@@ -18,17 +17,19 @@ use super::{ConnectError, DUPLICATE_KEY, Store};
 
 /// Error code for a collection that does not exist.
 const NAMESPACE_NOT_FOUND: i32 = 26;
-/// Error code for an index that does not exist.
-const INDEX_NOT_FOUND: i32 = 27;
 
-fn plain_index(keys: Document) -> IndexModel {
+/// Returns the keys of the log's index.
+pub(super) fn order_log() -> Document {
+    doc! { "contest": 1, "time": -1, "_id": -1 }
+}
+
+pub(super) fn plain_index(keys: Document) -> IndexModel {
     IndexModel::builder().keys(keys).build()
 }
 
-fn list_ledger_indexes() -> [IndexModel; 3] {
+fn list_ledger_indexes() -> [IndexModel; 2] {
     let keys = [
         doc! { "contest": 1, "_id": 1 },
-        doc! { "contest": 1, "mark": 1, "added": 1 },
         doc! { "contest": 1, "producer": 1, "number": -1 },
     ];
     keys.map(plain_index)
@@ -36,8 +37,8 @@ fn list_ledger_indexes() -> [IndexModel; 3] {
 
 /// Creates missing indexes; those of the ledger last, so that they show that all exist.
 pub(super) async fn create_indexes(store: &Store) -> Result<()> {
-    create_unique_index(&store.collections().claims, "ballot").await?;
-    create_unique_index(&store.collections().keys, "key").await?;
+    create_unique_index(&store.collections().claims.untimed, "ballot").await?;
+    create_unique_index(&store.collections().keys.untimed, "key").await?;
     // MongoDB deletes rows when `ends` passes. Rows without it are not in this index.
     let expiry = IndexOptions::builder()
         .expire_after(Duration::ZERO)
@@ -49,40 +50,28 @@ pub(super) async fn create_indexes(store: &Store) -> Result<()> {
         .build();
     store
         .collections()
-        .ballots
-        .create_index(plain_index(doc! { "contest": 1, "time": -1, "_id": -1 }))
+        .batches
+        .untimed
+        .create_index(plain_index(order_log()))
         .await?;
-    drop_ballot_expiry(store).await?;
     store
         .collections()
         .claims
+        .untimed
         .create_indexes([plain_index(doc! { "voter": 1 }), ends])
         .await?;
     store
         .collections()
-        .producers
-        .create_index(plain_index(doc! { "contest": 1 }))
-        .await?;
-    store
-        .collections()
         .ledger
+        .untimed
         .create_indexes(list_ledger_indexes())
         .await
         .map(drop)
 }
 
-/// Drops the index by which MongoDB deletes the ballots of older formats. Their `ends` follows the `retention` under
-/// which they were cast, and not the current one.
-async fn drop_ballot_expiry(store: &Store) -> Result<()> {
-    match store.collections().ballots.drop_index("ends_1").await {
-        Err(error) if ConnectError::server_code(&error) == Some(INDEX_NOT_FOUND) => Ok(()),
-        dropped => dropped,
-    }
-}
-
 /// Returns true if the ledger has at least as many indexes as it needs, besides that of `_id`.
 pub(super) async fn has_ledger_indexes(store: &Store) -> Result<bool> {
-    match store.collections().ledger.list_index_names().await {
+    match store.collections().ledger.untimed.list_index_names().await {
         Err(error) if ConnectError::server_code(&error) == Some(NAMESPACE_NOT_FOUND) => Ok(false),
         names => Ok(names?.len() > list_ledger_indexes().len()),
     }

@@ -6,22 +6,23 @@ use std::{
     time::Duration,
 };
 
-use futures::TryStreamExt as _;
-use mongodb::bson::{Bson, doc};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
-use uuid::Uuid;
 
 use super::{
-    MAX_COMMAND_DOCUMENTS, MongoBallots, Store, fields, invalid_field, log::read_row, to_binary,
+    MAX_COMMAND_DOCUMENTS, MongoBallots, Store,
+    ids::{name_document, read_buckets},
+    log::visit_batches,
 };
-use crate::{Error, LoggedBallot};
+use crate::{Error, LoggedBallot, ids::IdSearch};
 
 /// Pause after each query, in which further questions gather.
 const GATHER_TIME: Duration = Duration::from_millis(40);
 /// Maximum number of waiting questions. Further ones fail, and their phones ask again.
 const MAX_QUESTIONS: usize = 20 * MAX_COMMAND_DOCUMENTS;
 
+/// Log name of a round, and the id of a ballot without a token.
+type Question = (String, String);
 type Answer = Result<Option<LoggedBallot>, Error>;
 
 /// Questions that wait for the next query.
@@ -30,15 +31,14 @@ pub(super) struct Questions(Mutex<WaitingQuestions>);
 
 #[derive(Debug, Default)]
 struct WaitingQuestions {
-    /// Each with the `_id` of its ballot.
-    questions: Vec<(String, oneshot::Sender<Answer>)>,
+    questions: Vec<(Question, oneshot::Sender<Answer>)>,
     /// True while a task answers them.
     has_task: bool,
 }
 
 impl Questions {
-    /// Returns the ballot with this `_id` if it is decided.
-    pub(super) async fn find(&self, log: &MongoBallots, row_id: String) -> Answer {
+    /// Returns the ballot if it is logged.
+    pub(super) async fn find(&self, log: &MongoBallots, question: Question) -> Answer {
         let (sender, answer) = oneshot::channel();
         {
             let mut waiting = self.0.lock();
@@ -47,7 +47,7 @@ impl Questions {
                     "too many phones are waiting for their receipts".to_owned(),
                 ));
             }
-            waiting.questions.push((row_id, sender));
+            waiting.questions.push((question, sender));
             if !std::mem::replace(&mut waiting.has_task, true) {
                 tokio::spawn(answer_all(log.clone()));
             }
@@ -58,7 +58,7 @@ impl Questions {
     }
 
     /// Takes the oldest questions. The task must end if there are none.
-    fn take(&self) -> Vec<(String, oneshot::Sender<Answer>)> {
+    fn take(&self) -> Vec<(Question, oneshot::Sender<Answer>)> {
         let mut waiting = self.0.lock();
         waiting.questions.retain(|(_, sender)| !sender.is_closed());
         let count = waiting.questions.len().min(MAX_COMMAND_DOCUMENTS);
@@ -88,66 +88,45 @@ async fn answer_all(log: MongoBallots) {
     }
 }
 
-/// A row is logged before it is marked as over the limit. So a row without the mark counts only if it still has none
-/// after its batch has reached the ledger.
+/// A batch is logged with its verdicts. Of a late and another ballot with the same id, returns the other.
 async fn find_decided(
     store: &Store,
-    ids: Vec<String>,
-) -> Result<HashMap<String, LoggedBallot>, Error> {
-    let mut rows = find_rows(store, ids).await?;
-    let over_limit = count_over_limit(store, rows.values().map(|row| row.batch).collect()).await?;
-    rows.retain(|_, row| !row.counted || over_limit.contains_key(&row.batch));
-    let in_doubt = rows
-        .extract_if(|_, row| row.counted && over_limit[&row.batch] > 0)
-        .map(|(id, _)| id)
-        .collect();
-    rows.extend(find_rows(store, in_doubt).await?);
-    Ok(rows)
-}
-
-async fn find_rows(
-    store: &Store,
-    ids: Vec<String>,
-) -> Result<HashMap<String, LoggedBallot>, Error> {
-    let mut found = HashMap::new();
-    if !ids.is_empty() {
-        let mut rows = store
-            .collections()
-            .ballots
-            .find(doc! { "_id": { "$in": ids } })
-            .await?;
-        while let Some(row) = rows.try_next().await? {
-            found.insert(
-                row.get_str("_id")
-                    .map_err(|_| invalid_field("_id"))?
-                    .to_owned(),
-                read_row(&row)?,
-            );
+    questions: BTreeSet<Question>,
+) -> Result<HashMap<Question, LoggedBallot>, Error> {
+    let mut searches = Vec::new();
+    for (contest, id) in &questions {
+        let search = IdSearch::new(id);
+        for key in search.list_public_keys() {
+            searches.push((name_document(contest, &key), search.clone()));
         }
     }
-    Ok(found)
-}
 
-/// Returns the number of ballots over their voters' limits, for each batch that is in the ledger.
-async fn count_over_limit(
-    store: &Store,
-    batches: BTreeSet<Uuid>,
-) -> Result<HashMap<Uuid, u64>, Error> {
-    let mut found = HashMap::new();
-    if !batches.is_empty() {
-        let ids: Vec<Bson> = batches.into_iter().map(|id| to_binary(id).into()).collect();
-        let mut entries = store
-            .collections()
-            .ledger
-            .find(doc! { "_id": { "$in": ids } })
-            .projection(doc! { "over_limit": 1 })
-            .await?;
-        while let Some(entry) = entries.try_next().await? {
-            found.insert(
-                fields::read_uuid(&entry, "_id")?,
-                fields::read_number(&entry, "over_limit")?,
-            );
+    let buckets = read_buckets(
+        store,
+        searches.iter().map(|(name, _)| name.clone()).collect(),
+    )
+    .await?;
+    let mut batches = BTreeSet::new();
+    for (name, search) in &searches {
+        if let Some(bucket) = buckets.get(name) {
+            batches.extend(search.find_batch(bucket)?);
         }
     }
+
+    let mut found = HashMap::<Question, LoggedBallot>::new();
+    if batches.is_empty() {
+        return Ok(found);
+    }
+    visit_batches(store, batches.into_iter(), |logged| {
+        let batch = &logged.batch;
+        for (ballot, verdict) in batch.ballots.iter().zip(logged.verdicts) {
+            let question = (batch.header.contest.clone(), ballot.id.to_string());
+            let is_open = found.get(&question).is_none_or(|known| known.is_late);
+            if ballot.tenant.is_empty() && is_open && questions.contains(&question) {
+                found.insert(question, LoggedBallot::from_batch(batch, ballot, verdict));
+            }
+        }
+    })
+    .await?;
     Ok(found)
 }

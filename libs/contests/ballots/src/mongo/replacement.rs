@@ -14,7 +14,7 @@ use mongodb::bson::{Document, doc};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::{Store, WRITE_INTERVAL, erasure, indexes, sums::CachedSums, to_binary};
+use super::{Store, WRITE_INTERVAL, erasure, indexes, sums::CachedSums, to_binary, upgrade};
 use crate::Error;
 
 /// Interval at which a process that has a witness also checks the indexes.
@@ -25,10 +25,8 @@ const INDEX_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) struct DatabaseMemory {
     /// Number of replacements before this memory began.
     pub(super) replacements: u64,
-    /// Contests and slots that are already registered.
-    pub(super) slots: Mutex<HashSet<(String, u16)>>,
-    /// Contests and producers that are already registered.
-    pub(super) producers: Mutex<HashSet<(String, Uuid)>>,
+    /// Contests that are already registered.
+    pub(super) contests: Mutex<HashSet<String>>,
     /// Witness for these registrations: round and batch of the entry that this process wrote last.
     pub(super) last_written: Mutex<Option<(String, Uuid)>>,
     /// Sums of the audit, with their witnesses.
@@ -82,8 +80,7 @@ impl Store {
         }
         // The registrations may have lost their witness.
         *memory.last_written.lock() = None;
-        memory.slots.lock().clear();
-        memory.producers.lock().clear();
+        memory.contests.lock().clear();
         memory.sums.forget(contest);
         Ok(true)
     }
@@ -110,7 +107,8 @@ impl Store {
 
     async fn restore_indexes(&self) -> Result<(), Error> {
         if self.lacks_indexes.load(Ordering::Relaxed) {
-            indexes::create_indexes(self).await?;
+            let prepared = Box::pin(upgrade::prepare_database(self)).await;
+            prepared.map_err(|error| Error(error.to_string()))?;
             self.lacks_indexes.store(false, Ordering::Relaxed);
         }
         Ok(())

@@ -1,34 +1,16 @@
 //! Reports of counting processes about their batches in flight.
 //!
-//! Reports are replaced constantly and useless once old, so one node's confirm is enough.
-//!
 //! Stored names are older than those in the code: `report` is `times_caught_up`, `turn` is `check`, `touched` is
 //! `busy_contests`, and the collection `hands` has the reports.
 
 use std::collections::BTreeMap;
 
 use futures::TryStreamExt;
-use mongodb::{
-    Collection,
-    bson::{Bson, Document, doc},
-    options::{Acknowledgment, CollectionOptions, ReadConcern, WriteConcern},
-};
+use mongodb::bson::{Bson, Document, doc};
 use uuid::Uuid;
 
 use super::{Store, fields, invalid_field, to_binary, to_date, to_i64};
 use crate::{Error, InFlightReport};
-
-fn report_collection(store: &Store) -> Collection<Document> {
-    let one_node = WriteConcern::builder().w(Acknowledgment::Nodes(1)).build();
-    let options = CollectionOptions::builder()
-        .write_concern(one_node)
-        .read_concern(ReadConcern::local())
-        .build();
-    store
-        .collections()
-        .database
-        .collection_with_options("hands", options)
-}
 
 fn process_id(process: Uuid) -> Document {
     doc! { "_id": Bson::from(to_binary(process)) }
@@ -48,9 +30,10 @@ pub(super) async fn publish_report(store: &Store, report: &InFlightReport) -> Re
             .stale_gates
             .map(|read| ("stale_gates".to_owned(), to_date(read).into())),
     );
-    report_collection(store)
-        .replace_one(process_id(report.process), document)
-        .upsert(true)
+    store
+        .collections()
+        .reports
+        .upsert(process_id(report.process), document)
         .await?;
     Ok(())
 }
@@ -58,7 +41,7 @@ pub(super) async fn publish_report(store: &Store, report: &InFlightReport) -> Re
 pub(super) async fn list_reports(store: &Store) -> Result<Vec<InFlightReport>, Error> {
     // A stored report without these fields was left by a process that ended before the upgrade.
     let is_complete = doc! { "busy_since": { "$exists": true }, "markers": { "$exists": true }, "subscriptions": { "$exists": true } };
-    let found = report_collection(store).find(is_complete).await?;
+    let found = store.collections().reports.find(is_complete).await?;
     found
         .map_err(Error::from)
         .and_then(async |row| read_report(&row))
@@ -99,15 +82,20 @@ fn decode_numbers(row: &Document, field: &str) -> Result<BTreeMap<String, u64>, 
 
 /// Sends a write that changes nothing.
 pub(super) async fn try_write(store: &Store) -> mongodb::error::Result<()> {
-    report_collection(store)
+    store
+        .collections()
+        .reports
+        .untimed
         .update_one(process_id(Uuid::nil()), doc! { "$set": { "turn": 0_i64 } })
         .await
         .map(drop)
 }
 
 pub(super) async fn withdraw_report(store: &Store, process: Uuid) -> Result<(), Error> {
-    report_collection(store)
-        .delete_one(process_id(process))
+    store
+        .collections()
+        .reports
+        .delete([process_id(process)])
         .await?;
     Ok(())
 }

@@ -12,7 +12,7 @@ use mongodb::{
 use super::ConnectError;
 
 /// Collections that may be sharded by hashed `_id`.
-const SHARDABLE: [&str; 5] = ["ballots", "ledger", "contests", "producers", "hands"];
+const SHARDABLE: [&str; 5] = ["batches", "ids", "ledger", "contests", "hands"];
 /// Collections with a second unique key.
 const UNSHARDABLE: [&str; 2] = ["claims", "keys"];
 /// Error code for missing permissions.

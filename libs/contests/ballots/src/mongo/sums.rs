@@ -3,10 +3,10 @@
 
 use std::collections::HashMap;
 
-use contests::{audit::ProducerSummary, catch_up::SUPPLEMENT_PRODUCER, standings::Totals};
+use contests::{EntryNumbers, audit::ProducerSummary, standings::Totals};
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
-use mongodb::bson::{Document, doc};
+use mongodb::bson::{Bson, Document, doc};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -160,6 +160,28 @@ pub(super) async fn sum_ledger(store: &Store, contest: &str) -> Result<LedgerSum
     }
 }
 
+pub(super) async fn list_numbers(store: &Store, contest: &str) -> Result<EntryNumbers, Error> {
+    let mut numbers = EntryNumbers::default();
+    for summary in sum_ledger(store, contest).await?.producers {
+        let producer = summary.producer;
+        if !summary.has_gaps() {
+            numbers.insert(producer, 1..=summary.highest);
+            continue;
+        }
+
+        let without_gaps = store.memory().sums.get(contest, producer).highest;
+        numbers.insert(producer, 1..=without_gaps);
+        let later = number_range(contest, producer, without_gaps, None);
+        let find = store.collections().ledger.find(later);
+        let mut rows = find.projection(doc! { "_id": 0, "number": 1 }).await?;
+        while let Some(row) = rows.try_next().await? {
+            let number = fields::read_number(&row, "number")?;
+            numbers.insert(producer, number..=number);
+        }
+    }
+    Ok(numbers)
+}
+
 pub(super) async fn sum_ballots_up_to(
     store: &Store,
     contest: &str,
@@ -184,15 +206,18 @@ async fn sum_producers(
     cache: &CachedSums,
     contest: &str,
 ) -> Result<LedgerSums, Error> {
-    let rows = store
-        .collections()
-        .producers
-        .find(doc! { "contest": contest })
-        .await?;
-    let producers: Vec<Uuid> = rows
-        .map(|row| fields::read_uuid(&row?, "producer"))
-        .try_collect()
-        .await?;
+    let ledger = &store.collections().ledger;
+    let mut producers = Vec::new();
+    for producer in ledger
+        .distinct("producer", doc! { "contest": contest })
+        .await?
+    {
+        let Bson::Binary(id) = producer else {
+            return Err(invalid_field("producer"));
+        };
+        producers.push(Uuid::from_slice(&id.bytes).map_err(|_| invalid_field("producer"))?);
+    }
+
     let summaries = producers
         .into_iter()
         .map(|producer| sum_producer(store, cache, contest, producer));
@@ -218,28 +243,6 @@ async fn sum_producer(
     contest: &str,
     producer: Uuid,
 ) -> Result<Option<SummedProducer>, Error> {
-    if producer == SUPPLEMENT_PRODUCER {
-        // Supplements have no ballots, so the index knows all that matters.
-        let supplements = doc! { "contest": contest, "producer": to_binary(producer) };
-        let entries = store
-            .collections()
-            .ledger
-            .count_documents(supplements)
-            .await?;
-        let summary = ProducerSummary {
-            producer,
-            entries,
-            ..ProducerSummary::default()
-        };
-        return Ok(Some(SummedProducer {
-            summary,
-            totals: Totals {
-                batches: entries,
-                ..Totals::default()
-            },
-        }));
-    }
-
     let all = sum_all_entries(store, cache, contest, producer).await?;
     if all.totals.batches == 0 {
         return Ok(None);

@@ -1,10 +1,14 @@
-//! Registers the keys of a tally: one document per number, and one number per key.
+//! Registers the keys of a tally. A document has the keys of one call, and the number of the first one in its `_id`.
+//! Only a caller that knows all earlier keys has a free number, so no key is registered twice.
 
 use futures::{TryStreamExt, future::BoxFuture};
 use mongodb::bson::{Binary, Bson, Document, doc, spec::BinarySubtype};
 
-use super::{MAX_COMMAND_DOCUMENTS, Store, invalid_field, unique::find_duplicates};
+use super::{Store, commands::to_raw, invalid_field};
 use crate::{Error, KeyDigest};
+
+/// Most keys in one document, which then has 1.6 MB.
+const MAX_DOCUMENT_KEYS: usize = 100_000;
 
 /// Returns the `_id` of a numbered key. Padded, so that text order equals numeric order.
 fn key_id(contest: &str, tally: &str, number: usize) -> String {
@@ -37,26 +41,22 @@ pub(super) fn register_keys<'a>(
     keys: &'a [KeyDigest],
 ) -> BoxFuture<'a, Result<Vec<KeyDigest>, Error>> {
     Box::pin(async move {
-        if keys.is_empty() {
+        let keys = &keys[..keys.len().min(MAX_DOCUMENT_KEYS)];
+        let [first, further @ ..] = keys else {
+            return list_keys_from(store, contest, tally, from).await;
+        };
+
+        let further = Binary {
+            subtype: BinarySubtype::Generic,
+            bytes: further.iter().flat_map(|digest| digest.0).collect(),
+        };
+        let key = unique_key(contest, tally, *first);
+        let row = doc! { "_id": key_id(contest, tally, from), "key": key, "further": further };
+        let rows = [to_raw(&row)?];
+        if !store.collections().keys.insert_in_order(&rows).await? {
             return list_keys_from(store, contest, tally, from).await;
         }
-        let row = |(number, digest): (usize, &KeyDigest)| {
-            doc! { "_id": key_id(contest, tally, number), "key": unique_key(contest, tally, *digest) }
-        };
-        let rows: Vec<Document> = (from..).zip(keys).map(row).collect();
-        for chunk in rows.chunks(MAX_COMMAND_DOCUMENTS) {
-            // Ordered: inserting stops at the first refused number and leaves no gap.
-            if let Err(error) = store
-                .collections()
-                .keys
-                .insert_many(chunk)
-                .ordered(true)
-                .await
-            {
-                find_duplicates(error)?;
-                return list_keys_from(store, contest, tally, from).await;
-            }
-        }
+
         // All keys are new. The next call returns those that other processes have registered since.
         Ok(keys.to_vec())
     })
@@ -86,13 +86,14 @@ async fn list_keys_from(
         let Some(Bson::Binary(digest)) = digest else {
             return Err(invalid_field("key"));
         };
-        keys.push(KeyDigest(
-            digest
-                .bytes
-                .as_slice()
-                .try_into()
-                .map_err(|_| invalid_field("key"))?,
-        ));
+
+        // Formats up to 7 have one key per document.
+        let further = row
+            .get_binary_generic("further")
+            .map_or(&[][..], Vec::as_slice);
+        for bytes in [&digest.bytes, further] {
+            keys.extend(bytes.as_chunks().0.iter().copied().map(KeyDigest));
+        }
     }
     Ok(keys)
 }

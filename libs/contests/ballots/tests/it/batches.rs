@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use ballots::{BallotLog, IncomingBatch};
+use ballots::{BallotStore, IncomingBatch, LogQuery, LoggedBallot};
 use bytes::Bytes;
 use contests::{
     Ballot, BallotVerdict, Batch, Definition, FieldValue, LedgerEntry,
-    batch::{BatchHeader, append_single_ballot},
+    batch::{BatchHeader, Segment, append_single_ballot},
     definition::FieldFilter,
 };
 use jiff::Timestamp;
 use testkit::until;
 use uuid::Uuid;
 
-const LONG: Duration = Duration::from_secs(60);
+pub const LONG: Duration = Duration::from_secs(60);
 
 /// A contest with one text and one number; `voters` is YAML.
 pub fn contest(voters: &str) -> Definition {
@@ -36,6 +36,7 @@ pub struct TestBatch {
     pub definition: Definition,
     pub header: BatchHeader,
     pub dead: Vec<usize>,
+    pub is_late: bool,
     segments: Vec<u8>,
 }
 
@@ -47,7 +48,6 @@ impl TestBatch {
             kind: definition.kind,
             revision: definition.revision(),
             words: vec![],
-            slot: 3,
             producer: Uuid::from_u128(7),
             number: 1,
             ballots: 0,
@@ -61,6 +61,7 @@ impl TestBatch {
             definition: definition.clone(),
             header,
             dead: vec![],
+            is_late: false,
             segments: vec![],
         }
     }
@@ -94,6 +95,24 @@ impl TestBatch {
         self
     }
 
+    /// Adds a ballot with the generated id `REQUEST.INDEX`.
+    pub fn indexed_ballot(mut self, tenant: &str, request: Uuid, index: u32, name: &str) -> Self {
+        let values = vec![FieldValue::Text(name.into()), FieldValue::Integer(3)];
+        let mut segment = Segment::default();
+        segment.push(
+            index,
+            &Ballot {
+                id: None,
+                voter: None,
+                values,
+            },
+        );
+        segment.finish(&mut self.segments, tenant, request);
+        self.header.ballots += 1;
+        self.header.cumulative += 1;
+        self
+    }
+
     /// Sets the time when the batch was built, in milliseconds since 1970.
     pub fn built_at(mut self, milliseconds: i64) -> Self {
         self.header.time = Timestamp::from_millisecond(milliseconds).expect("a time");
@@ -104,7 +123,7 @@ impl TestBatch {
         self.header.encode(&self.segments).into()
     }
 
-    pub async fn insert(&self, log: &dyn BallotLog) -> Vec<BallotVerdict> {
+    pub async fn insert(&self, log: &dyn BallotStore) -> Vec<BallotVerdict> {
         insert(log, &[self]).await.remove(0)
     }
 
@@ -116,7 +135,7 @@ impl TestBatch {
     }
 }
 
-pub async fn insert(log: &dyn BallotLog, batches: &[&TestBatch]) -> Vec<Vec<BallotVerdict>> {
+pub async fn insert(log: &dyn BallotStore, batches: &[&TestBatch]) -> Vec<Vec<BallotVerdict>> {
     let bodies: Vec<Bytes> = batches.iter().map(|batch| batch.body()).collect();
     let decoded: Vec<Batch<'_>> = bodies
         .iter()
@@ -131,10 +150,24 @@ pub async fn insert(log: &dyn BallotLog, batches: &[&TestBatch]) -> Vec<Vec<Ball
             body: body.clone(),
             dead: &source.dead,
             definition: &source.definition,
+            is_late: source.is_late,
         });
     let incoming: Vec<IncomingBatch<'_>> = incoming.collect();
     // Retries as tally does, because a busy server may time out. Repeating is safe.
     until("an answer", LONG, || log.log_batches(&incoming))
         .await
         .expect("an answer")
+}
+
+/// Returns all rows that match, newest first.
+pub async fn read_log(log: &dyn BallotStore, mut query: LogQuery) -> Vec<LoggedBallot> {
+    let mut rows = Vec::new();
+    loop {
+        let page = log.query_log("c", &query).await.expect("an answer");
+        rows.extend(page.rows);
+        query.cursor = page.next;
+        if query.cursor.is_none() {
+            return rows;
+        }
+    }
 }

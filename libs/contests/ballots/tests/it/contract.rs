@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use ballots::{BallotLog, KeyDigest};
+use ballots::{BallotStore, KeyDigest};
 use contests::BallotVerdict::{Conflicting, Counted, Dead, Duplicate, OverLimit};
 use futures::future::{join, join_all};
 use uuid::Uuid;
 
 use crate::batches::{TestBatch, contest, insert};
 
-type Store = Arc<dyn BallotLog>;
+type Store = Arc<dyn BallotStore>;
 
 pub async fn the_first_ballot_with_an_id_counts(log: Store) {
     let contest = contest("");
@@ -276,12 +276,7 @@ pub async fn keys_of_a_tally_are_registered_once_in_order(log: Store) {
         register_keys(&log, "t", 0, &["c"]).await,
         digests(&["a", "b"])
     );
-    assert_eq!(register_keys(&log, "t", 1, &["c"]).await, digests(&["b"]));
-    // Stops at `a`, which is registered already. Otherwise, number 3 would stay free before `d`.
-    assert_eq!(
-        register_keys(&log, "t", 2, &["c", "a", "d"]).await,
-        digests(&["c"])
-    );
+    assert_eq!(register_keys(&log, "t", 2, &["c"]).await, digests(&["c"]));
     assert_eq!(register_keys(&log, "t", 3, &["d"]).await, digests(&["d"]));
     // Without keys, the call only reads.
     assert_eq!(register_keys(&log, "t", 2, &[]).await, digests(&["c", "d"]));

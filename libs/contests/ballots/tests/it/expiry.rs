@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use ballots::{BallotLog, embedded::EmbeddedBallots, mongo::MongoBallots};
+use ballots::{BallotLog, BallotStore, embedded::EmbeddedBallots, mongo::MongoBallots};
 use contests::BallotVerdict::{Counted, Duplicate, OverLimit};
 use embedded::Database;
 use jiff::Timestamp;
@@ -19,7 +19,7 @@ const LONG: Duration = Duration::from_secs(60);
 const DAY_MS: i64 = 86_400_000;
 
 /// Contract of every store.
-pub async fn ids_of_expired_ballots_can_be_used_again(log: Arc<dyn BallotLog>) {
+pub async fn ids_of_expired_ballots_can_be_used_again(log: Arc<dyn BallotStore>) {
     let contest = contest("");
     let (old, new) = (
         TestBatch::new(&contest)
@@ -52,7 +52,7 @@ pub async fn ids_of_expired_ballots_can_be_used_again(log: Arc<dyn BallotLog>) {
 }
 
 /// Contract of every store. A MongoDB server must delete expired rows for this, which shared servers do not.
-async fn places_are_deleted_a_month_after_their_period(log: &dyn BallotLog) {
+async fn places_are_deleted_a_month_after_their_period(log: &dyn BallotStore) {
     let contest = contest("voters: {max_ballots: 1, every: 24h}\n");
     let (expired, recent) = (
         Timestamp::now().as_millisecond() - 40 * DAY_MS,
@@ -210,7 +210,10 @@ async fn the_server_deletes_expired_places_but_only_the_current_retention_delete
     let long_ago = DateTime::from_millis(1_000);
     database
         .collection("ballots")
-        .insert_one(doc! { "_id": "old//a", "contest": "old", "time": long_ago, "ends": long_ago })
+        .insert_one(doc! {
+            "_id": "old//a", "contest": "old", "caller": "", "id": "a", "time": long_ago, "ends": long_ago,
+            "batch": mongodb::bson::Uuid::new(), "position": 0_i64, "fields": {},
+        })
         .await
         .expect("a ballot");
 

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use ballots::{BallotLog, mongo::MongoBallots};
+use ballots::{BallotLog, Ledger, mongo::MongoBallots};
 use contests::{
     BallotVerdict::{Counted, Duplicate, OverLimit},
     Definition, LedgerEntry,
@@ -97,7 +97,6 @@ async fn ballots_count_once_while_primaries_are_killed_and_paused() {
     );
     let stored: Vec<_> = log
         .stream_entries("c", None)
-        .map_ok(|stored| stored.entry)
         .try_collect()
         .await
         .expect("an answer");

@@ -2,18 +2,18 @@
 
 use std::{sync::Arc, time::Duration};
 
-use ballots::{BallotLog, InFlightReport, StoredEntry};
+use ballots::{BallotStore, InFlightReport};
 use contests::{
     BallotVerdict::{Conflicting, Counted, Dead, Duplicate, OverLimit},
     LedgerEntry,
+    seal::{LastActs, Seal},
 };
 use futures::{StreamExt, TryStreamExt};
-use jiff::{SignedDuration, Timestamp};
 use uuid::Uuid;
 
 use crate::batches::{TestBatch, contest};
 
-type Store = Arc<dyn BallotLog>;
+type Store = Arc<dyn BallotStore>;
 
 fn entry(number: u64) -> LedgerEntry {
     let mut batch = TestBatch::new(&contest(""))
@@ -28,21 +28,13 @@ async fn write_entries(log: &Store, entries: &[LedgerEntry]) {
     log.write_entries(entries).await.expect("an answer");
 }
 
-fn in_one_minute() -> Timestamp {
-    Timestamp::now() + SignedDuration::from_secs(60)
-}
-
 pub async fn the_first_entry_of_a_batch_is_final(log: Store) {
     let first = entry(1);
     let stored = log
         .write_entries(&[first.clone(), entry(2)])
         .await
         .expect("an answer");
-    assert!(
-        stored
-            .iter()
-            .all(|stored| stored.is_new && stored.durable_generation == 0)
-    );
+    assert!(stored.iter().all(|stored| stored.is_new));
     let later = LedgerEntry {
         counted: 9,
         increments: vec![],
@@ -61,29 +53,25 @@ pub async fn entries_are_sorted_by_batch(log: Store) {
     let mut reversed = entries.clone();
     reversed.reverse();
     write_entries(&log, &reversed).await;
-    let page: Vec<StoredEntry> = log
+    let page: Vec<LedgerEntry> = log
         .stream_entries("c", None)
         .take(3)
         .try_collect()
         .await
         .expect("an answer");
-    let rest: Vec<StoredEntry> = log
-        .stream_entries("c", Some(page[2].entry.batch))
+    let rest: Vec<LedgerEntry> = log
+        .stream_entries("c", Some(page[2].batch))
         .try_collect()
         .await
         .expect("an answer");
-    let all: Vec<LedgerEntry> = page
-        .into_iter()
-        .chain(rest)
-        .map(|stored| stored.entry)
-        .collect();
+    let all: Vec<LedgerEntry> = page.into_iter().chain(rest).collect();
     assert_eq!(all, entries);
     assert!(log.stream_entries("other", None).next().await.is_none());
     let one = log
         .find_entry("c", entries[1].batch)
         .await
         .expect("an answer");
-    assert_eq!(one.map(|stored| stored.entry).as_ref(), Some(&entries[1]));
+    assert_eq!(one.as_ref(), Some(&entries[1]));
     assert!(
         log.find_entry("other", entries[1].batch)
             .await
@@ -119,83 +107,39 @@ pub async fn a_deletion_that_runs_out_of_time_is_continued(log: Store) {
     assert!(log.stream_entries("c", None).next().await.is_none());
 }
 
-async fn list_entries_by_durable_generation(
-    log: &Store,
-    generation: u32,
-    before: Timestamp,
-) -> Vec<LedgerEntry> {
-    let mut found: Vec<LedgerEntry> = log
-        .stream_entries_by_durable_generation("c", generation, before)
-        .try_collect()
-        .await
-        .expect("an answer");
-    found.sort_by_key(|entry| entry.batch);
-    found
-}
-
 /// More entries than any store reads per page.
 pub async fn many_entries_are_read_completely(log: Store) {
     let entries: Vec<LedgerEntry> = (1..=603).map(entry).collect();
     write_entries(&log, &entries).await;
-    let all: Vec<StoredEntry> = log
+    let all: Vec<LedgerEntry> = log
         .stream_entries("c", None)
         .try_collect()
         .await
         .expect("an answer");
-    assert!(all.iter().map(|stored| &stored.entry).eq(&entries));
+    assert_eq!(all, entries);
+
+    let some = log.stream_numbered("c", entries[0].producer, 3..=590);
     assert_eq!(
-        list_entries_by_durable_generation(&log, 0, in_one_minute()).await,
-        entries
+        some.try_collect::<Vec<_>>().await.expect("an answer"),
+        entries[2..590]
     );
 }
 
-pub async fn durable_generations_only_increase(log: Store) {
-    let entries: Vec<LedgerEntry> = (1..=4).map(entry).collect();
-    let ids: Vec<Uuid> = entries.iter().map(|entry| entry.batch).collect();
-    write_entries(&log, &entries).await;
-    log.mark_durable("c", 2, &ids[..2])
-        .await
-        .expect("an answer");
-    log.mark_durable("c", 1, &ids[..3])
-        .await
-        .expect("an answer");
-    for (generation, expected) in [(0, &entries[3..]), (1, &entries[2..3]), (2, &entries[..2])] {
-        assert_eq!(
-            list_entries_by_durable_generation(&log, generation, in_one_minute()).await,
-            expected
-        );
+pub async fn the_numbers_of_entries_are_listed_with_their_gaps(log: Store) {
+    let mut expected = contests::EntryNumbers::default();
+    for numbers in [&[][..], &[1, 2], &[5, 7, 8], &[3], &[4, 6], &[10]] {
+        for number in numbers {
+            write_entries(&log, &[entry(*number)]).await;
+            expected.insert(Uuid::from_u128(7), *number..=*number);
+        }
+        assert_eq!(log.list_numbers("c").await.expect("an answer"), expected);
     }
-    let long_ago = Timestamp::now() - SignedDuration::from_secs(60);
     assert!(
-        list_entries_by_durable_generation(&log, 0, long_ago)
+        log.list_numbers("other")
             .await
+            .expect("an answer")
             .is_empty()
     );
-    assert_eq!(
-        log.write_entries(&entries[..1]).await.expect("an answer")[0].durable_generation,
-        2
-    );
-}
-
-pub async fn contests_and_slots_are_listed(log: Store) {
-    assert!(log.list_contests().await.expect("an answer").is_empty());
-    let (one, mut two) = (entry(1), entry(2));
-    two.slot = 9;
-    write_entries(&log, &[one.clone(), two]).await;
-    let known = log.list_contests().await.expect("an answer");
-    assert_eq!(
-        (
-            known[0].name.as_str(),
-            known[0].generation,
-            known[0].slots.as_slice()
-        ),
-        ("c", 1, &[3, 9][..])
-    );
-    log.mark_durable("c", 1, &[one.batch])
-        .await
-        .expect("an answer");
-    let slots = log.count_durable_entries("c", 1).await.expect("an answer");
-    assert_eq!(slots.into_iter().collect::<Vec<_>>(), [(3, 1), (9, 0)]);
 }
 
 pub async fn a_generation_advances_once(log: Store) {
@@ -390,4 +334,37 @@ async fn process_reports_are_kept_until_they_are_withdrawn() {
         std::slice::from_ref(&two)
     );
     assert!(!two.was_busy("c", 8) && two.was_busy("c", 7) && !two.was_busy("d", 0));
+}
+
+pub async fn a_seal_replaces_only_the_expected_one_and_is_deleted_with_its_round(log: Store) {
+    let first = Seal::new(LastActs::default(), jiff::Timestamp::now());
+    let second = Seal {
+        awaited: [(Uuid::now_v7(), 3)].into(),
+        ..first.clone()
+    };
+    let steps = [
+        (Some(&first), &second, None),
+        (None, &first, Some(&first)),
+        (None, &second, Some(&first)),
+        (Some(&second), &second, Some(&first)),
+        (Some(&first), &second, Some(&second)),
+        (Some(&second), &first, Some(&first)),
+    ];
+    for (old, new, expected) in steps {
+        log.replace_seal("sealed", old, new)
+            .await
+            .expect("an answer");
+        assert_eq!(
+            log.read_seal("sealed").await.expect("an answer").as_ref(),
+            expected
+        );
+    }
+
+    assert_eq!(log.read_seal("other").await.expect("an answer"), None);
+    assert!(
+        log.delete_round("sealed", Duration::MAX)
+            .await
+            .expect("an answer")
+    );
+    assert_eq!(log.read_seal("sealed").await.expect("an answer"), None);
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ballots::{BallotLog, LogPage, LogQuery};
+use ballots::{BallotStore, LogPage, LogQuery};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use contests::{Definition, FieldValue, definition::FieldFilter};
 use jiff::Timestamp;
@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use crate::batches::{TestBatch, contest};
 
-type Store = Arc<dyn BallotLog>;
+type Store = Arc<dyn BallotStore>;
 
 const START: i64 = 1_790_000_000_000;
 

@@ -4,8 +4,10 @@ mod batches;
 mod contract;
 mod expiry;
 mod failover;
+mod id_model;
 mod ledger_contract;
 mod log_contract;
+mod migration;
 mod outage;
 mod searches;
 mod sharding;
@@ -53,14 +55,18 @@ contract! {
         keys_registered_concurrently_get_one_number_each,
         many_batches_are_inserted_in_one_call,
         phones_that_ask_together_each_get_their_own_verdict;
+    id_model:
+        every_kind_of_id_counts_once_through_repeats_late_batches_and_expiry,
+        a_late_ballot_is_found_and_uses_up_neither_its_id_nor_a_place,
+        more_similar_ids_than_a_bucket_holds_count_once_among_concurrent_batches;
     ledger_contract:
         the_first_entry_of_a_batch_is_final,
         entries_are_sorted_by_batch,
         a_deletion_that_runs_out_of_time_is_continued,
         many_entries_are_read_completely,
-        durable_generations_only_increase,
-        contests_and_slots_are_listed,
+        the_numbers_of_entries_are_listed_with_their_gaps,
         a_generation_advances_once,
+        a_seal_replaces_only_the_expected_one_and_is_deleted_with_its_round,
         ledger_sums_match_the_entries,
         ledger_sums_show_gaps,
         ledger_sums_include_later_entries;

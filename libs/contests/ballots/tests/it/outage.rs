@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ballots::{
-    BallotLog,
+    BallotLog, BallotStore, Ledger,
     embedded::EmbeddedBallots,
     mongo::{ConnectError, MongoBallots},
 };
@@ -36,29 +36,6 @@ async fn an_embedded_log_survives_a_restart() {
             .expect("an answer");
         assert_eq!(stored[0].is_new, !restarted);
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "servers"]
-async fn only_one_process_sweeps_at_a_time() {
-    let Some(server) = Mongo::shared().await else {
-        return;
-    };
-    let open = async || {
-        MongoBallots::connect(&server.url("turns"))
-            .await
-            .expect("the server answers")
-    };
-    let (one, two) = (open().await, open().await);
-    let batch = TestBatch::new(&contest("")).ballot("a", "x", None);
-    one.write_entries(&[batch.entry(&[Counted])])
-        .await
-        .expect("an answer");
-    let every = Duration::from_secs(600);
-    assert!(one.claim_sweep("c", every).await.expect("an answer"));
-    assert!(!two.claim_sweep("c", every).await.expect("an answer"));
-    let soon = Duration::from_millis(50);
-    assert!(!two.claim_sweep("nobody's", soon).await.expect("an answer"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -99,6 +76,53 @@ async fn confirmed_ballots_survive_a_pause_and_a_kill_of_the_server() {
     );
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
+async fn calls_that_time_out_leave_no_work_in_the_server() {
+    let Some(server) = Mongo::start().await else {
+        return;
+    };
+    let log = MongoBallots::connect(&server.url("overload"))
+        .await
+        .expect("the server answers");
+    let admin = Client::with_uri_str(server.url("admin"))
+        .await
+        .expect("a client")
+        .database("admin");
+    let batch = TestBatch::new(&contest("")).ballot("a", "x", None);
+    let entries = [batch.entry(&[Counted])];
+
+    // Every write waits from here on, as under overload.
+    admin
+        .run_command(doc! { "fsync": 1, "lock": true })
+        .await
+        .expect("locked");
+    let keys = [ballots::KeyDigest::of("x")];
+    let (written, registered, started) = tokio::join!(
+        log.write_entries(&entries),
+        ballots::KeyRegistry::register_keys(&log, "c", "names", 0, &keys),
+        log.start_generation("c", 1)
+    );
+    assert!(written.is_err() && registered.is_err() && started.is_err());
+
+    let is_idle = until("the server is idle", LONG, async || {
+        let running = doc! { "currentOp": 1, "appName": "marea", "ns": { "$regex": "^overload" } };
+        let running: Document = admin.run_command(running).await.expect("an answer");
+        if running.get_array("inprog").expect("a list").is_empty() {
+            Ok(())
+        } else {
+            Err(running)
+        }
+    });
+    is_idle.await.expect("no command goes on");
+
+    admin
+        .run_command(doc! { "fsyncUnlock": 1 })
+        .await
+        .expect("unlocked");
+    assert!(log.write_entries(&entries).await.expect("an answer")[0].is_new);
+}
+
 /// A claimed place outlives the ballot's row by up to a month, and the id can be used again in that time.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
@@ -118,18 +142,10 @@ async fn a_reused_id_claims_a_new_place_for_its_voter() {
             .await,
         [Counted]
     );
-    let raw = Client::with_uri_str(&url)
-        .await
-        .expect("the server answers");
-    let rows = raw
-        .default_database()
-        .expect("the URL names one")
-        .collection::<Document>("ballots");
     assert_eq!(
-        rows.delete_many(doc! {})
+        log.delete_expired("c", jiff::Timestamp::now())
             .await
-            .expect("an answer")
-            .deleted_count,
+            .expect("an answer"),
         1
     );
     let again = TestBatch::new(&contest)

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::{BallotLog, LogQuery, mongo::MongoBallots};
+use ballots::{BallotLog, Ledger, LogQuery, mongo::MongoBallots};
 use futures::future::{join, join_all};
 use testkit::Mongo;
 use tokio::{

@@ -1,7 +1,7 @@
 //! Ballots in a sharded cluster.
 
 use ballots::{
-    BallotLog,
+    BallotLog, Ledger,
     mongo::{ConnectError, MongoBallots},
 };
 use contests::BallotVerdict::{Counted, Duplicate};
@@ -28,12 +28,12 @@ async fn run_command(cluster: &ShardedMongo, command: Document) {
         .expect("an answer");
 }
 
-/// Returns the number of ballots on each shard.
+/// Returns the number of ids on each shard.
 async fn count_by_shard(cluster: &ShardedMongo, database: &str) -> Vec<i32> {
     let client = Client::with_uri_str(cluster.url(database))
         .await
         .expect("a client");
-    let ballots = client.database(database).collection::<Document>("ballots");
+    let ballots = client.database(database).collection::<Document>("ids");
     let shards = ballots
         .aggregate([doc! { "$collStats": { "count": {} } }])
         .await
@@ -51,13 +51,33 @@ async fn ballots_sharded_by_hashed_id_count_once() {
     let Some(cluster) = &ShardedMongo::start().await else {
         return;
     };
-    for collection in ["hashed.ballots", "hashed.ledger"] {
+    for collection in ["hashed.batches", "hashed.ids", "hashed.ledger"] {
         run_command(
             cluster,
             doc! { "shardCollection": collection, "key": { "_id": "hashed" } },
         )
         .await;
     }
+    // The log of an older format.
+    run_command(
+        cluster,
+        doc! { "shardCollection": "hashed.ballots", "key": { "_id": "hashed" } },
+    )
+    .await;
+    let old = doc! {
+        "_id": "old//a", "contest": "old", "caller": "", "id": "a", "time": mongodb::bson::DateTime::now(),
+        "batch": mongodb::bson::Uuid::new(), "position": 0_i64, "fields": {},
+    };
+    let client = Client::with_uri_str(cluster.url("hashed"))
+        .await
+        .expect("a client");
+    client
+        .database("hashed")
+        .collection("ballots")
+        .insert_one(old)
+        .await
+        .expect("inserted");
+
     let log = MongoBallots::connect(&cluster.url("hashed"))
         .await
         .expect("the shard key is accepted");
@@ -84,6 +104,11 @@ async fn ballots_sharded_by_hashed_id_count_once() {
         log.sum_ledger("c").await.expect("an answer").totals.counted,
         BALLOTS as u64
     );
+    let view = client.database("hashed").collection::<Document>("ballots");
+    assert_eq!(
+        view.count_documents(doc! {}).await.expect("a count"),
+        BALLOTS as u64 + 1
+    );
     let shards = count_by_shard(cluster, "hashed").await;
     assert!(shards.len() == 2 && !shards.contains(&0), "{shards:?}");
 }
@@ -96,7 +121,7 @@ async fn other_shard_keys_are_refused_with_the_command_that_changes_them() {
     };
     run_command(
         cluster,
-        doc! { "shardCollection": "other.ballots", "key": { "contest": 1 } },
+        doc! { "shardCollection": "other.batches", "key": { "contest": 1 } },
     )
     .await;
     run_command(
@@ -111,14 +136,14 @@ async fn other_shard_keys_are_refused_with_the_command_that_changes_them() {
     };
     let reason = refusal().await;
     assert!(
-        reason.contains(r#"reshardCollection: "other.ballots", key: { _id: "hashed" }"#),
+        reason.contains(r#"reshardCollection: "other.batches", key: { _id: "hashed" }"#),
         "{reason}"
     );
     assert!(
         reason.contains("the collection is small, so add `numInitialChunks: 1`"),
         "{reason}"
     );
-    let reshard = doc! { "reshardCollection": "other.ballots", "key": { "_id": "hashed" }, "numInitialChunks": 1 };
+    let reshard = doc! { "reshardCollection": "other.batches", "key": { "_id": "hashed" }, "numInitialChunks": 1 };
     run_command(cluster, reshard).await;
     let reason = refusal().await;
     assert!(

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use ballots::{BallotLog, LogQuery, embedded::EmbeddedBallots, mongo::MongoBallots};
+use ballots::{BallotStore, LogQuery, embedded::EmbeddedBallots, mongo::MongoBallots};
 use contests::BallotVerdict::{Counted, OverLimit};
 use embedded::{Database, rusqlite::params};
 use futures::future::join_all;
@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use crate::batches::{TestBatch, contest};
 
-type Store = Arc<dyn BallotLog>;
+type Store = Arc<dyn BallotStore>;
 
 const COMPOSED: &str = "José";
 const DECOMPOSED: &str = "Jose\u{301}";
@@ -132,7 +132,7 @@ const BEFORE: [(&[&str], usize); 4] = [
 ];
 
 /// Casts five ballots, alternating between both spellings, and returns how many count.
-async fn cast_after_upgrade(log: &dyn BallotLog, contest: &contests::Definition) -> usize {
+async fn cast_after_upgrade(log: &dyn BallotStore, contest: &contests::Definition) -> usize {
     let mut counted = 0;
     for n in 0..5 {
         let batch = TestBatch::new(contest).ballot(

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ballots::{BallotLog, embedded::EmbeddedBallots, mongo::MongoBallots};
+use ballots::{BallotStore, embedded::EmbeddedBallots, mongo::MongoBallots};
 use embedded::Database;
 use tempfile::TempDir;
 use testkit::Mongo;
@@ -13,7 +13,7 @@ pub enum Kind {
 }
 
 pub struct Store {
-    pub log: Arc<dyn BallotLog>,
+    pub log: Arc<dyn BallotStore>,
     _folder: TempDir,
 }
 
@@ -21,7 +21,7 @@ impl Store {
     /// Opens an empty store. Returns `None`, with a message, if the server is not installed.
     pub async fn open(kind: Kind, name: &str) -> Option<Self> {
         let folder = tempfile::tempdir().expect("a temporary folder");
-        let log: Arc<dyn BallotLog> = match kind {
+        let log: Arc<dyn BallotStore> = match kind {
             Kind::Embedded => {
                 let database = Database::open(folder.path()).expect("the database opens");
                 Arc::new(

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ballots::{BallotLog, InFlightReport, KeyDigest, mongo::MongoBallots};
+use ballots::{Coordination, InFlightReport, KeyDigest, KeyRegistry, Ledger, mongo::MongoBallots};
 use futures::TryStreamExt;
 use jiff::Timestamp;
 use mongodb::{
@@ -35,8 +35,16 @@ async fn names_in_mongodb_keep_working() {
     )
     .await;
     let mut names = BTreeSet::new();
-    for collection in database.list_collection_names().await.expect("an answer") {
-        collect_indexes(&database.collection(&collection), &mut names).await;
+    for collection in database
+        .list_collection_names()
+        .filter(doc! { "name": { "$ne": "system.views" } })
+        .await
+        .expect("an answer")
+    {
+        // A view has no indexes.
+        if collection != "ballots" {
+            collect_indexes(&database.collection(&collection), &mut names).await;
+        }
         collect_documents(&database.collection(&collection), &mut names).await;
     }
     check_names("services/marea/tests/interfaces/mongodb.txt", &names);

@@ -63,13 +63,15 @@ pub struct RoundCommand {
     pub round: Round,
 }
 
-/// Command to accept that ballots are lost, so that the standings can become final without them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+/// Command to accept that ballots are lost or have no row, so that the standings can become final without them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LossCommand {
     /// Number of lost ballots: `lost` plus `unread` of the audit.
-    #[schema(minimum = 1)]
     pub lost: u64,
+    /// Tallies whose cut is accepted: `cut` of the standings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cut: Vec<String>,
 }
 
 /// Command to reveal places of a closed contest.

@@ -209,7 +209,10 @@ fn audit_with(summaries: &[ProducerSummary], context: AuditContext<'_>) -> Audit
     Audit::from_summaries(
         "c",
         summaries,
-        Totals::default(),
+        Totals {
+            counted: summaries.iter().map(|summary| summary.ballots).sum(),
+            ..Totals::default()
+        },
         AuditContext {
             now: at(101),
             ..context

@@ -4,6 +4,7 @@ use super::{BallotFault, FieldValue, choices::join_choices};
 use crate::{
     decimal,
     definition::{BallotField, CHOICE_SEPARATOR, Definition, FieldType},
+    spelling::has_byte,
 };
 
 /// Maximum number of bytes of a character in UTF-8.
@@ -120,12 +121,9 @@ pub(super) fn check_characters(field: &str, text: &str, max: usize) -> Result<()
             format!("expected at most {max} characters"),
         ));
     }
-    let has_control = if text.is_ascii() {
-        text.bytes().any(|b| b.is_ascii_control())
-    } else {
-        text.chars().any(char::is_control)
-    };
-    if has_control {
+    // The control characters beyond ASCII begin with 0xc2.
+    let may_have_control = has_byte(text, |byte| byte.is_ascii_control() || byte == 0xc2);
+    if may_have_control && text.chars().any(char::is_control) {
         return Err(BallotFault::new(
             field,
             "control_character",

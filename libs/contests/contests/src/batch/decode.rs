@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use uuid::Uuid;
 
 use super::{
-    BallotId, Batch, BatchHeader, DecodedBallot, FieldHeader, MAX_BYTES,
+    BallotId, Batch, BatchHeader, DecodedBallot, FieldHeader, MAX_BYTES, MAX_NUMBER,
     encode::{LAST, OWN_ID, SCORES, SINGLE, VERSION, VOTER},
     wire::{Cursor, DecodeError},
 };
@@ -34,6 +34,22 @@ impl<'a> Batch<'a> {
     /// If the body begins with no valid header.
     pub fn decode_header(body: &[u8]) -> Result<BatchHeader, DecodeError> {
         read_header(&mut Cursor(body))
+    }
+
+    /// Returns a body with the same ballots and number, but another id. That derives from the old one.
+    ///
+    /// # Errors
+    /// If the body begins with no valid header.
+    pub fn renew_id(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
+        let mut cursor = Cursor(body);
+        let mut header = read_header(&mut cursor)?;
+        let renewed = Uuid::new_v5(&header.batch, b"returned");
+        // An extracted part stays its own producer.
+        if header.producer == header.batch {
+            header.producer = renewed;
+        }
+        header.batch = renewed;
+        Ok(header.encode(cursor.0))
     }
 
     /// Decodes a body from the log, which may have outgrown [`MAX_BYTES`] when a voter was forgotten.
@@ -174,8 +190,7 @@ fn read_header(cursor: &mut Cursor<'_>) -> Result<BatchHeader, DecodeError> {
             ContestKind::Scores
         },
         last: flags & LAST != 0,
-        slot: cursor.read_small_number()?,
-        number: cursor.read_number()?,
+        number: read_batch_number(cursor)?,
         ballots: cursor.read_small_number()?,
         cumulative: cursor.read_number()?,
         confirmed: cursor.read_number()?,
@@ -184,6 +199,16 @@ fn read_header(cursor: &mut Cursor<'_>) -> Result<BatchHeader, DecodeError> {
         words: read_words(cursor)?,
         fields: read_fields(cursor)?,
     })
+}
+
+fn read_batch_number(cursor: &mut Cursor<'_>) -> Result<u64, DecodeError> {
+    let _unused = cursor.read_number()?;
+    let number = cursor.read_number()?;
+    if (1..=MAX_NUMBER).contains(&number) {
+        Ok(number)
+    } else {
+        Err(DecodeError::Number)
+    }
 }
 
 fn read_revision(cursor: &mut Cursor<'_>) -> Result<ContestRevision, DecodeError> {

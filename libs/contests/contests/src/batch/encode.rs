@@ -15,6 +15,8 @@ use crate::{
 
 /// First byte of a body.
 pub(super) const VERSION: u8 = 1;
+/// First number of a header. Stored batches have any value there.
+const UNUSED_NUMBER: u64 = 0;
 /// Flags of a header.
 pub(super) const SCORES: u8 = 1;
 pub(super) const LAST: u8 = 2;
@@ -37,7 +39,7 @@ impl BatchHeader {
         out.extend_from_slice(self.producer.as_bytes());
         out.extend_from_slice(&self.revision.0.to_be_bytes());
         for number in [
-            self.slot.into(),
+            UNUSED_NUMBER,
             self.number,
             self.ballots.into(),
             self.cumulative,

@@ -12,7 +12,6 @@ fn header(fields: Vec<FieldHeader>, ballots: u32) -> BatchHeader {
         kind: ContestKind::Scores,
         revision: ContestRevision(0xfeed),
         words: vec!["boxing".into(), "winner".into()],
-        slot: 300,
         producer: Uuid::from_u128(0x5678),
         number: 70_000,
         ballots,
@@ -161,7 +160,6 @@ fn the_largest_header_fits_into_its_limit() {
     let largest = BatchHeader {
         contest: name,
         words: vec!["w".into(); 200],
-        slot: u16::MAX,
         number: u64::MAX,
         confirmed: u64::MAX,
         ..header(fields, u32::MAX)

@@ -8,13 +8,14 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{
-    Addition,
+    Addition, Cut,
+    cut::RECOUNTED,
     supplement::{COVERED, EXPIRED, NOTED},
 };
 use crate::{
     ContestRevision, Definition, Standings,
     definition::Tally,
-    ledger::{KEY_SEPARATOR, OTHERS_KEY, list_counters},
+    ledger::{KEY_SEPARATOR, list_counters},
     standings::Counts,
 };
 
@@ -87,6 +88,10 @@ pub struct Coverage {
     pub untraced: BTreeMap<Uuid, BTreeMap<Addition, BTreeSet<String>>>,
     /// True if all this is known only after a [survey](super::RevisionSurvey).
     pub awaits_survey: bool,
+    /// Tallies in which batches may need a [recount](super::CountedRows).
+    pub recounts: BTreeSet<String>,
+    /// Tallies that lack rows, unless an organizer has accepted that.
+    pub cut: Vec<String>,
 }
 
 impl Coverage {
@@ -114,11 +119,7 @@ impl Coverage {
 
         let mut coverage = Self::default();
         for tally in &definition.tallies {
-            let is_cut = |other: &Tally| {
-                counts
-                    .counters
-                    .contains_key(&name_counter(&[&other.name, OTHERS_KEY]))
-            };
+            let is_cut = |other| Cut::new(other, &counts.counters).find_others().is_some();
             let has_cut_ties = definition.list_tie_breakers(tally).any(is_cut);
             let gaps = coverage.assess_tally(definition, tally, &earlier, counts);
             coverage.gaps.insert(
@@ -182,7 +183,7 @@ impl Coverage {
         }
 
         if progress.total > 0 && !definition.voters.corrections {
-            let untraced = self.find_untraced(tally, counts);
+            let untraced = self.find_untraced(&Addition::Tally(tally.name.clone()), counts);
             progress.done = progress.done.min(progress.total.saturating_sub(untraced));
         }
         let catching_up = (progress.done < progress.total).then_some(progress);
@@ -193,18 +194,49 @@ impl Coverage {
         }
     }
 
-    /// Returns the number of struck ballots that a late tally may still count.
-    fn find_untraced(&mut self, tally: &Tally, counts: &Counts) -> u64 {
+    /// Adds what the limits of rows have left out. An upgrade must not change a result, so a closed round keeps the cuts
+    /// of formats up to 7.
+    pub fn assess_cuts(&mut self, definition: &Definition, counts: &Counts, is_closed: bool) {
+        for tally in &definition.tallies {
+            let cut = Cut::new(tally, &counts.counters);
+            let mut ballots = 0;
+            if cut.has_recounts() {
+                ballots += self.find_untraced(&Addition::rows_of(tally), counts);
+            }
+
+            if cut.find_others().is_some() && !(is_closed && cut.is_old()) {
+                let waiting = cut.count_ballots_below(tally.max_keys);
+                if waiting > 0 || !cut.is_checked() {
+                    self.recounts.insert(tally.name.clone());
+                }
+                if !cut.is_accepted() {
+                    self.cut.push(tally.name.clone());
+                }
+                ballots += waiting;
+            }
+
+            if ballots > 0 {
+                let total = ballots.max(counts.totals.counted);
+                let done = total - ballots;
+                let gaps = self.gaps.entry(tally.name.clone()).or_default();
+                gaps.catching_up.get_or_insert(Progress { done, total });
+            }
+        }
+    }
+
+    /// Returns the number of struck ballots that an addition may still count.
+    fn find_untraced(&mut self, addition: &Addition, counts: &Counts) -> u64 {
         let mut found = 0;
         for (batch, ballots) in counts.group_struck() {
             for ballot in ballots {
-                if !counts
-                    .counters
-                    .contains_key(&name_counter(&[NOTED, &tally.name, &ballot]))
-                {
+                if !counts.counters.contains_key(&name_counter(&[
+                    NOTED,
+                    &addition.to_key(),
+                    &ballot,
+                ])) {
                     let additions = self.untraced.entry(batch).or_default();
                     additions
-                        .entry(Addition::Tally(tally.name.clone()))
+                        .entry(addition.clone())
                         .or_default()
                         .insert(ballot);
                     found += 1;
@@ -236,7 +268,12 @@ impl Coverage {
 
     /// Returns true if no further supplement is needed.
     pub fn is_complete(&self) -> bool {
-        self.missing.is_empty() && self.untraced.is_empty() && !self.awaits_survey
+        self.untraced.is_empty() && self.lacks_only_strikes()
+    }
+
+    /// Returns true if every batch has its supplements.
+    pub fn lacks_only_strikes(&self) -> bool {
+        self.missing.is_empty() && self.recounts.is_empty() && !self.awaits_survey
     }
 
     /// Returns the gaps of a tally's own counts.
@@ -246,6 +283,7 @@ impl Coverage {
 
     /// Adds the gaps to each ranking.
     pub fn annotate(&self, standings: &mut Standings) {
+        standings.cut.clone_from(&self.cut);
         for (name, ranking) in &mut standings.tallies {
             ranking.gaps = self.find_gaps(name);
             for other in &ranking.then {
@@ -258,7 +296,9 @@ impl Coverage {
 impl Counts {
     /// Returns a number that rises with each supplement of a batch.
     pub fn count_supplemented(&self) -> i64 {
-        list_counters(&self.counters, COVERED)
+        [COVERED, RECOUNTED]
+            .into_iter()
+            .flat_map(|name| list_counters(&self.counters, name))
             .map(|(_, amount)| amount)
             .sum()
     }

@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashSet};
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 
-use super::Addition;
+use super::{Addition, cut::RECOUNTED};
 use crate::{
     Definition, FieldValue, Increment, LedgerEntry,
     definition::Tally,
@@ -15,15 +15,10 @@ use crate::{
     strike::{CountedBatch, name_ballot},
 };
 
-/// Producer of all supplements. No ingest process has this id.
-pub const SUPPLEMENT_PRODUCER: Uuid = Uuid::max();
-/// Batch number of all supplements. Audits before 0.7.0 cache their sums by ranges of numbers, and never reach this one.
-const SUPPLEMENT_NUMBER: u64 = 1 << 40;
+/// Bits that are set in the id of each producer of supplements. Those of ingest processes begin with a time.
+const PRODUCER_PREFIX: u128 = u128::MAX << 96;
 /// Bits of an id in which a supplement differs from its source. The others keep the two together in the ledger.
 const DERIVED_BITS: u128 = (1 << 62) - 1;
-
-// A large entry reaches the counters in parts, in the order of their names. The following names sort after those
-// whose completeness they confirm.
 
 /// Name of the counters with the ballots that supplements have covered. Keys are an addition and a revision.
 pub(super) const COVERED: &str = "~c";
@@ -33,6 +28,35 @@ pub(super) const EXPIRED: &str = "~a";
 pub(super) const NOTED: &str = "^!w";
 /// Name of the counters with the texts of an [`Addition::Field`]. Keys are tenant, id, field and text.
 pub(crate) const LATE_VALUES: &str = "!t";
+
+/// Gives supplements a producer and consecutive numbers, as ingest does for batches.
+#[derive(Debug)]
+pub struct SupplementNumbers {
+    producer: Uuid,
+    last: u64,
+}
+
+impl SupplementNumbers {
+    /// Starts a producer. The last 96 bits of `unique` must differ from those of all others.
+    pub fn new(unique: Uuid) -> Self {
+        Self {
+            producer: Uuid::from_u128(unique.as_u128() | PRODUCER_PREFIX),
+            last: 0,
+        }
+    }
+
+    /// Gives a supplement the next number.
+    pub fn assign(&mut self, supplement: &mut LedgerEntry) {
+        self.last += 1;
+        supplement.producer = self.producer;
+        supplement.number = self.last;
+    }
+}
+
+/// Returns true if the entries of a producer are supplements.
+pub(crate) fn is_supplement_producer(producer: Uuid) -> bool {
+    producer.as_u128() & PRODUCER_PREFIX == PRODUCER_PREFIX
+}
 
 /// A logged ballot that counts, unless it is struck.
 #[derive(Debug, Clone)]
@@ -59,7 +83,7 @@ impl Supplement {
         let added = current
             .tallies
             .iter()
-            .filter(|tally| addition == Addition::Tally(tally.name.clone()));
+            .filter(|tally| matches!(&addition, Addition::Tally(name) | Addition::Rows(name, _) if *name == tally.name));
         let tallies = added
             .map(|tally| Tally {
                 then: vec![],
@@ -91,7 +115,7 @@ impl Supplement {
     /// Returns the entry for a source, from those of its ballots that the log still has.
     pub fn create_entry(&self, source: &LedgerEntry, ballots: &[CountedBallot<'_>]) -> LedgerEntry {
         let mut increments = match &self.addition {
-            Addition::Tally(_) => {
+            Addition::Tally(_) | Addition::Rows(..) => {
                 let values = ballots.iter().map(|ballot| ballot.values.as_slice());
                 count_tally(&self.definition.tallies[0], &self.definition.fields, values)
             }
@@ -161,7 +185,23 @@ impl Supplement {
         ballots: &[CountedBallot<'_>],
         struck: &BTreeSet<String>,
     ) -> Vec<Increment> {
-        if struck.is_empty() || self.definition.tallies.is_empty() {
+        if self.definition.tallies.is_empty() {
+            return vec![];
+        }
+
+        let mut increments = self.addition.confirm_strikes(struck);
+        increments.extend(self.list_effects(source, entry, ballots, struck));
+        increments
+    }
+
+    pub(super) fn list_effects(
+        &self,
+        source: Uuid,
+        entry: &LedgerEntry,
+        ballots: &[CountedBallot<'_>],
+        struck: &BTreeSet<String>,
+    ) -> Vec<Increment> {
+        if struck.is_empty() {
             return vec![];
         }
 
@@ -174,7 +214,7 @@ impl Supplement {
             },
             &all,
         );
-        let mut increments = self.addition.confirm_strikes(struck);
+        let mut increments = Vec::new();
         for ballot in ballots {
             let name = name_ballot(source, ballot.tenant, ballot.id);
             if struck.contains(&name) {
@@ -208,7 +248,7 @@ impl Addition {
 impl LedgerEntry {
     /// Returns true if no ingest process has made the entry's batch.
     pub fn is_supplement(&self) -> bool {
-        self.producer == SUPPLEMENT_PRODUCER
+        is_supplement_producer(self.producer)
     }
 
     /// Returns the batch whose ballots the entry has counted: its own, or its source.
@@ -221,7 +261,21 @@ impl LedgerEntry {
             .iter()
             .find(|increment| increment.tally == COVERED);
         let addition = covered.and_then(|covered| covered.key.split(KEY_SEPARATOR).next());
-        addition.map_or(self.batch, |addition| flip_id(self.batch, addition))
+        let label = addition.or_else(|| self.find_recount_label());
+        label.map_or(self.batch, |label| flip_id(self.batch, label))
+    }
+
+    /// Returns the tally and the number of a [recount](super::recount).
+    pub(super) fn find_recount_label(&self) -> Option<&str> {
+        let recounted = self.increments.iter().find(|one| one.tally == RECOUNTED)?;
+        Some(recounted.key.rsplit_once(KEY_SEPARATOR)?.0)
+    }
+
+    /// Returns the number of ballots in the batch that the entry has counted.
+    pub(super) fn count_source_ballots(&self) -> i64 {
+        let mut increments = self.increments.iter();
+        let noted = increments.find(|one| [COVERED, RECOUNTED].contains(&one.tally.as_str()));
+        noted.map_or_else(|| self.count_ballots() as i64, |one| one.amount)
     }
 
     /// Returns a supplement of this entry with counters that keep their highest amount, so that repeats do no harm.
@@ -237,7 +291,7 @@ impl LedgerEntry {
     }
 }
 
-fn create_supplement(
+pub(super) fn create_supplement(
     id: Uuid,
     source: &LedgerEntry,
     mut increments: Vec<Increment>,
@@ -247,9 +301,8 @@ fn create_supplement(
         batch: id,
         contest: source.contest.clone(),
         revision: source.revision,
-        slot: source.slot,
-        producer: SUPPLEMENT_PRODUCER,
-        number: SUPPLEMENT_NUMBER,
+        producer: Uuid::max(),
+        number: 0,
         cumulative: 0,
         confirmed: 0,
         last: false,
@@ -265,7 +318,7 @@ fn create_supplement(
 }
 
 /// Turns the id of a source into that of a supplement, and back.
-fn flip_id(id: Uuid, label: &str) -> Uuid {
+pub(super) fn flip_id(id: Uuid, label: &str) -> Uuid {
     let hash: [u8; 32] = Sha256::digest(label).into();
     let mask = u128::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"));
     Uuid::from_u128(id.as_u128() ^ (mask & DERIVED_BITS))

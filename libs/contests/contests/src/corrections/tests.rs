@@ -62,7 +62,6 @@ fn accept_entry(
         kind: definition.kind,
         revision: definition.revision(),
         words: vec![],
-        slot: 0,
         producer: Uuid::nil(),
         number: 1,
         ballots: 1,
@@ -160,7 +159,11 @@ fn a_repeat_of_the_old_score_does_not_undo_its_correction_even_if_the_log_gets_t
 fn a_ballot_that_an_older_format_has_left_out_of_a_full_round_stays_over_the_limit() {
     let contest = create_contest("", JURY);
     let mut excess = accept(&contest, 1, ("2", "ana", "Luna", 9.0), Counted);
-    excess.merge_excess_keys(VERSIONS, |_| false);
+    let version = excess
+        .increments
+        .iter_mut()
+        .find(|one| one.tally == VERSIONS);
+    version.unwrap().key = crate::ledger::OTHERS_KEY.to_owned();
     let counts = add_up(&[
         accept(&contest, 0, ("1", "ana", "Luna", 5.0), Counted),
         excess,

@@ -261,8 +261,8 @@ fn a_tally_overflows_if_its_fields_allow_more_keys_than_its_limit() {
         )
     };
     let rank = "x: {type: integer, min: 1, max: 5}";
-    assert_eq!(overflows("x: {type: string}", "by: [x]"), (true, 10_000));
-    assert_eq!(overflows("x: {type: string}", "by: []"), (false, 10_000));
+    assert_eq!(overflows("x: {type: string}", "by: [x]"), (true, 1_000_000));
+    assert_eq!(overflows("x: {type: string}", "by: []"), (false, 1_000_000));
     assert_eq!(
         overflows("x: {type: integer}", "by: [x], max_keys: 100000"),
         (true, 100_000)
@@ -282,7 +282,8 @@ fn a_tally_overflows_if_its_fields_allow_more_keys_than_its_limit() {
         [false, true]
     );
     assert!(
-        of(rank, "by: [x], max_keys: 0").is_err() && of(rank, "by: [x], max_keys: 100001").is_err()
+        of(rank, "by: [x], max_keys: 0").is_err()
+            && of(rank, "by: [x], max_keys: 10000001").is_err()
     );
 }
 

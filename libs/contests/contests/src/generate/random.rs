@@ -4,10 +4,10 @@
 /// Weight of the most popular element. Divisible by every number up to 16, so the weights of the first 16 are exact.
 const WEIGHT: u64 = 720_720 * 64;
 
-pub(super) struct Random(u64);
+pub(crate) struct Random(u64);
 
 impl Random {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self(seed)
     }
 
@@ -20,7 +20,7 @@ impl Random {
 
     /// Returns a number below `bound`, which must be above 0. Takes the upper half of a product: no division, and
     /// almost no bias.
-    pub(super) fn below(&mut self, bound: u64) -> u64 {
+    pub(crate) fn below(&mut self, bound: u64) -> u64 {
         let product = u128::from(self.next()) * u128::from(bound);
         u64::try_from(product >> 64).expect("the upper half of 128 bits")
     }

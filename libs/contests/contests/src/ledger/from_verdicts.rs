@@ -1,6 +1,7 @@
 //! Creates ledger entries from batches and their verdicts.
 
-use std::{borrow::Cow, collections::HashMap};
+use core::fmt::NumBuffer;
+use std::collections::HashMap;
 
 use super::{
     BallotVerdict, Increment, KEY_SEPARATOR, LedgerEntry, MAX_VALUE_COUNTERS, MISSING_PREFIX,
@@ -64,7 +65,6 @@ impl LedgerEntry {
             batch: header.batch,
             contest: header.contest.clone(),
             revision: header.revision,
-            slot: header.slot,
             producer: header.producer,
             number: header.number,
             cumulative: header.cumulative,
@@ -133,7 +133,9 @@ pub(crate) fn count_tally<'b>(
         .iter()
         .copied()
         .find(|field| fields[*field].max_choices.is_some());
-    let mut by_key: HashMap<Cow<'b, str>, KeyAmounts> = HashMap::new();
+
+    let mut by_key: HashMap<String, KeyAmounts> = HashMap::new();
+    let mut key = String::new();
     for values in ballots.filter(|values| {
         tally
             .conditions
@@ -142,7 +144,13 @@ pub(crate) fn count_tally<'b>(
     }) {
         let measured = measure_ballot(tally, fields, values);
         let mut add = |choice| {
-            let amounts = by_key.entry(tally_key(tally, values, choice)).or_default();
+            write_key(&mut key, tally, values, choice);
+            // Most ballots have the key of an earlier one, and need no copy of it.
+            let amounts = match by_key.get_mut(&key) {
+                Some(amounts) => amounts,
+                None => by_key.entry(key.clone()).or_default(),
+            };
+
             let Some((amount, value)) = measured else {
                 return amounts.missing += 1;
             };
@@ -166,6 +174,7 @@ pub(crate) fn count_tally<'b>(
             _ => add(None),
         }
     }
+
     let mut increments = Vec::with_capacity(by_key.len());
     for (
         key,
@@ -180,7 +189,7 @@ pub(crate) fn count_tally<'b>(
         for (counter, amount) in value_counters.iter().zip(values.into_iter().flatten()) {
             increments.push(Increment {
                 tally: counter.name.clone(),
-                key: key.to_string(),
+                key: key.clone(),
                 amount,
             });
         }
@@ -191,14 +200,14 @@ pub(crate) fn count_tally<'b>(
             if amount > 0 {
                 increments.push(Increment {
                     tally: format!("{prefix}{}", tally.name),
-                    key: key.to_string(),
+                    key: key.clone(),
                     amount,
                 });
             }
         }
         increments.extend(own.map(|amount| Increment {
             tally: tally.name.clone(),
-            key: key.into_owned(),
+            key,
             amount,
         }));
     }
@@ -248,33 +257,25 @@ fn measure_ballot(
     }
 }
 
-/// Returns a ballot's key with normalized texts. `choice` replaces the value of the field at its position. Borrows the
-/// common case: one text field that is already normalized.
-fn tally_key<'b>(
+/// Replaces `key` by that of a ballot, with normalized texts. `choice` replaces the value of the field at its position.
+fn write_key(
+    key: &mut String,
     tally: &Tally,
-    values: &'b [FieldValue<'b>],
-    choice: Option<(usize, &'b str)>,
-) -> Cow<'b, str> {
-    let select_text = |field: usize, text: &'b str| {
-        choice
-            .filter(|(at, _)| *at == field)
-            .map_or(text, |(_, one)| one)
-    };
-    if let [field] = tally.by.as_slice()
-        && let Some(FieldValue::Text(text)) = values.get(*field)
-    {
-        return normalized(select_text(*field, text));
-    }
-    let mut key = String::with_capacity(64);
+    values: &[FieldValue<'_>],
+    choice: Option<(usize, &str)>,
+) {
+    key.clear();
     for (i, field) in tally.by.iter().enumerate() {
         if i > 0 {
             key.push(KEY_SEPARATOR);
         }
-        match values.get(*field) {
-            Some(FieldValue::Text(text)) => key.push_str(&normalized(select_text(*field, text))),
-            Some(FieldValue::Integer(number)) => key.push_str(&number.to_string()),
-            Some(FieldValue::Missing) | None => {}
+        match (values.get(*field), choice) {
+            (_, Some((at, one))) if at == *field => key.push_str(&normalized(one)),
+            (Some(FieldValue::Text(text)), _) => key.push_str(&normalized(text)),
+            (Some(FieldValue::Integer(number)), _) => {
+                key.push_str(number.format_into(&mut NumBuffer::new()));
+            }
+            (Some(FieldValue::Missing) | None, _) => {}
         }
     }
-    Cow::Owned(key)
 }

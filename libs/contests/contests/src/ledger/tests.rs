@@ -26,7 +26,6 @@ fn encode_ballots(definition: &Definition, lines: &[&str]) -> Vec<u8> {
         kind: definition.kind,
         revision: definition.revision(),
         words: vec![],
-        slot: 3,
         producer: Uuid::from_u128(2),
         number: 1,
         ballots,
@@ -67,10 +66,7 @@ fn only_counted_ballots_change_counters() {
         ),
         (4, 3, 1, 1)
     );
-    assert_eq!(
-        (entry.received(), entry.over_limit, entry.dead, entry.slot),
-        (4, 0, 0, 3)
-    );
+    assert_eq!((entry.received(), entry.over_limit, entry.dead), (4, 0, 0));
     let amounts: BTreeMap<_, _> = entry
         .increments
         .iter()
@@ -168,7 +164,7 @@ fn excess_keys_share_one_counter() {
     let before = LedgerEntry::from_verdicts(&definition, &batch, &[BallotVerdict::Counted; 4])
         .expect("fits");
     let mut entry = before.clone();
-    entry.merge_excess_keys("rank_sum", |key| key == "A");
+    entry.merge_excess_keys("rank_sum", 1, |key| key == "A");
     let of = |entry: &LedgerEntry, tally: &str| -> BTreeMap<String, i64> {
         let own = entry.increments.iter().filter(|i| i.tally == tally);
         own.map(|i| (i.key.clone(), i.amount)).collect()
@@ -180,7 +176,7 @@ fn excess_keys_share_one_counter() {
     assert_eq!(of(&entry, "bands"), of(&before, "bands"));
     assert!(entry.increments.is_sorted());
     let mut same = before.clone();
-    same.merge_excess_keys("bands", |_| true);
+    same.merge_excess_keys("bands", 1, |_| true);
     assert_eq!(same, before);
 }
 
@@ -369,7 +365,7 @@ fn keys_beyond_the_limit_leave_no_values_behind() {
             r#"{"runner":"Pia","time":2}"#,
         ],
     );
-    entry.merge_excess_keys("mean", |key| key == "Ida");
+    entry.merge_excess_keys("mean", 1, |key| key == "Ida");
     let own = entry
         .increments
         .iter()

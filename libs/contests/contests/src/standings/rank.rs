@@ -1,12 +1,14 @@
-//! Makes standings from counters. Each tally is sorted once, however many parts of it are requested.
+//! Makes standings from counters.
 
-use std::{collections::BTreeMap, ops::Deref, sync::OnceLock};
+use std::{
+    ops::Deref,
+    sync::{Arc, Mutex, MutexGuard, OnceLock},
+};
 
 use super::{
-    Counts, FoundRow, Ranking, RankingKind, RankingRow, Reveal, Standings, Totals,
+    Counts, FoundRow, Ranking, RankingIndex, RankingKind, RankingRow, Reveal, Standings,
     rows::identify_key,
-    sorted::{RowGroup, SortedRow, SortedTally},
-    spellings::{Spellings, choose_spellings},
+    sorted::{RowGroup, RowReader, SortedRow},
 };
 use crate::{
     Round,
@@ -85,30 +87,30 @@ impl Standings {
     }
 }
 
-/// The counts of all slots with their definition. Sorts each tally when it is first needed.
+/// The counts of a round with their definition. Sorts each tally when it is first needed.
 #[derive(Debug)]
 pub struct Rankings<D, C> {
     definition: D,
     counts: C,
     /// With corrections, the totals and counters of the ballots that count.
     corrected: OnceLock<Option<Counts>>,
-    /// One per tally.
-    sorted: Vec<OnceLock<SortedTally>>,
-    /// One per field.
-    spellings: Vec<OnceLock<Spellings>>,
+    index: Arc<Mutex<RankingIndex>>,
 }
 
 impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
     /// Takes counts from which [struck ballots are deducted](Counts::deduct_struck).
     pub fn new(definition: D, counts: C) -> Self {
-        let sorted = definition.tallies.iter().map(|_| OnceLock::new()).collect();
-        let spellings = definition.fields.iter().map(|_| OnceLock::new()).collect();
+        Self::with_index(definition, counts, Arc::default())
+    }
+
+    /// Like [`Rankings::new`], but shares an index with other counts of the round. Only the rows that differ from the
+    /// counts that have used it last are sorted again.
+    pub fn with_index(definition: D, counts: C, index: Arc<Mutex<RankingIndex>>) -> Self {
         Self {
             definition,
             counts,
             corrected: OnceLock::new(),
-            sorted,
-            spellings,
+            index,
         }
     }
 
@@ -134,6 +136,7 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
         // Only a stored contest can have such tallies; a new file is refused.
         let (withheld, wanted): (Vec<_>, Vec<_>) =
             wanted.partition(|(_, tally)| definition.find_ranked_secret(tally).is_some());
+        let index = &mut *self.update_index();
 
         Standings {
             contest: definition.name.clone(),
@@ -145,8 +148,9 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
             settled: status.settled,
             lost: status.lost,
             loss_accepted: status.loss_accepted,
+            cut: vec![],
             version: status.version,
-            totals: self.read_counts().0,
+            totals: self.read_counts().totals,
             board: definition.tallies[definition.board].name.clone(),
             withheld: withheld
                 .iter()
@@ -154,15 +158,15 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
                 .collect(),
             tallies: wanted
                 .into_iter()
-                .map(|(index, tally)| (tally.name.clone(), self.select_rows(index, filter)))
+                .map(|(at, tally)| (tally.name.clone(), self.select_rows(index, at, filter)))
                 .collect(),
             round: status.round,
             hidden: definition.hides_standings(status.state, status.revealed_from),
-            reveal: is_revealing.then(|| self.find_next_step(status.revealed_from)),
+            reveal: is_revealing.then(|| self.find_next_step(index, status.revealed_from)),
         }
     }
 
-    fn read_counts(&self) -> (Totals, &BTreeMap<String, i64>) {
+    fn read_counts(&self) -> &Counts {
         let correct = || {
             let corrections = Corrections::read(&self.definition, &self.counts.counters);
             let mut totals = self.counts.totals;
@@ -175,29 +179,25 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
         let corrected = self
             .corrected
             .get_or_init(|| self.definition.voters.corrections.then(correct));
-        let counts = corrected.as_ref().unwrap_or(&self.counts);
-        (counts.totals, &counts.counters)
+        corrected.as_ref().unwrap_or(&self.counts)
     }
 
-    fn sort_tally(&self, index: usize) -> &SortedTally {
-        let sort = || {
-            SortedTally::new(
-                &self.definition,
-                &self.definition.tallies[index],
-                self.read_counts().1,
-            )
-        };
-        self.sorted[index].get_or_init(sort)
+    fn update_index(&self) -> MutexGuard<'_, RankingIndex> {
+        let counters = &self.read_counts().counters;
+        let mut index = RankingIndex::lock(&self.index);
+        index.update(&self.definition, counters);
+        index
     }
 
     /// Finds the worst place on the big screen that is still hidden. Rows without a place appear with the first step.
-    fn find_next_step(&self, shown_from: Option<u64>) -> Reveal {
-        let rows = self
-            .sort_tally(self.definition.board)
-            .rows
-            .iter()
-            .take(self.definition.count_screen_rows());
-        let places = rows.filter_map(|row| row.place);
+    fn find_next_step(&self, index: &mut RankingIndex, shown_from: Option<u64>) -> Reveal {
+        let filter = StandingsFilter {
+            top: Some(self.definition.count_screen_rows()),
+            ..StandingsFilter::default()
+        };
+        let board = self.select_rows(index, self.definition.board, filter);
+
+        let places = board.rows.iter().filter_map(|row| row.place);
         let last = places.clone().next().is_none().then_some(1);
         let hidden = places
             .chain(last)
@@ -208,14 +208,22 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
         }
     }
 
-    fn select_rows(&self, index: usize, filter: StandingsFilter<'_>) -> Ranking {
+    fn select_rows(
+        &self,
+        index: &mut RankingIndex,
+        at: usize,
+        filter: StandingsFilter<'_>,
+    ) -> Ranking {
         let definition = self.definition();
-        let tally = &definition.tallies[index];
+        let tally = &definition.tallies[at];
         let fields = definition.list_key_fields(tally);
-        let sorted = self.sort_tally(index);
+        index.add_tally(definition, at);
+        let sorted = &index.sorted[&at];
+        let reader = RowReader::new(definition, tally, &self.read_counts().counters);
+
         let position = filter
             .around
-            .and_then(|around| sorted.find_position(&parse_key(around.key, &fields)?, &fields));
+            .and_then(|around| sorted.find_position(&reader, &parse_key(around.key, &fields)?));
         let (offset, length) = match (filter.around, position) {
             (None, _) => (filter.offset, filter.top.unwrap_or(usize::MAX)),
             (Some(_), None) => (0, 0),
@@ -224,7 +232,9 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
                 position.min(neighbors) + 1 + neighbors,
             ),
         };
-        let shown = sorted.rows.iter().skip(offset).take(length);
+        let shown = sorted.list_rows(&reader, offset).take(length);
+        let rows = Vec::from_iter(shown.map(|(place, row)| self.show_row(index, at, place, &row)));
+
         Ranking {
             by: fields.iter().map(|field| field.name.clone()).collect(),
             kind: find_kind(definition, tally),
@@ -238,30 +248,35 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
                 .field()
                 .is_some_and(|field| definition.fields[field].is_duration),
             min_ballots: tally.min_ballots,
-            others: sorted.others,
+            others: reader.columns[0].others,
             gaps: RankingGaps::default(),
-            size: sorted
-                .rows
-                .partition_point(|row| row.group <= RowGroup::WithoutKey),
-            total: sorted.rows.len(),
+            size: sorted.count_rows_before(RowGroup::OnlyListed(0)),
+            total: sorted.count_rows(),
             offset,
-            found: position.map(|offset| FoundRow {
-                offset,
-                rank: sorted.rows[offset].place,
+            found: position.map(|position| FoundRow {
+                offset: position,
+                rank: rows.get(position - offset).and_then(|row| row.place),
             }),
-            rows: shown.map(|row| self.show_row(tally, sorted, row)).collect(),
+            rows,
         }
     }
 
-    fn show_row(&self, tally: &Tally, sorted: &SortedTally, row: &SortedRow) -> RankingRow {
+    fn show_row(
+        &self,
+        index: &RankingIndex,
+        at: usize,
+        place: Option<u64>,
+        row: &SortedRow,
+    ) -> RankingRow {
+        let (tally, sorted) = (&self.definition.tallies[at], &index.sorted[&at]);
         // One part per field. Without fields, the key has no part, but splitting an empty text returns one.
         let parts = row.key.split(KEY_SEPARATOR).zip(&tally.by);
         let then = row.then.iter().zip(&sorted.formats[1..]);
         RankingRow {
             key: parts
-                .map(|(part, field)| self.show_key_part(part, *field))
+                .map(|(part, field)| self.show_key_part(index, part, *field))
                 .collect(),
-            place: row.place,
+            place,
             value: row.value.map(|value| sorted.formats[0].show(value)),
             then: then
                 .map(|(value, format)| value.map(|value| format.show(value)))
@@ -271,25 +286,17 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
     }
 
     /// Returns a number with its decimals, and a text as the contest's file or else most people spell it.
-    fn show_key_part(&self, part: &str, position: usize) -> String {
+    fn show_key_part(&self, index: &RankingIndex, part: &str, position: usize) -> String {
         let field = &self.definition.fields[position];
         if (field.decimals > 0 || field.is_duration)
             && let Ok(units) = part.parse()
         {
             return field.format_units(units);
         }
-        let find_usual = || {
-            let choose = || choose_spellings(&self.definition, position, self.read_counts().1);
-            let spellings = field
-                .merges_spellings()
-                .then(|| self.spellings[position].get_or_init(choose))?;
-            spellings
-                .get(&*field.to_comparable(part))
-                .map(String::as_str)
-        };
+
         field
             .find_current_name(part)
-            .or_else(find_usual)
+            .or_else(|| index.spellings.get(&position)?.choose(field, part))
             .unwrap_or(part)
             .to_owned()
     }

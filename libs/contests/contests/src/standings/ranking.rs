@@ -9,8 +9,8 @@ use crate::{catch_up::RankingGaps, decimal, definition::Order, duration};
 
 /// Consecutive rows of a ranked tally, best first. Equal values share a place (1, 2, 2, 4) and are sorted by key. Rows
 /// without a value come last.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(into = "RankingJson", try_from = "RankingJson")]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize)]
+#[serde(try_from = "RankingJson")]
 pub struct Ranking {
     /// Fields whose values form a row's key.
     pub by: Vec<String>,
@@ -117,10 +117,11 @@ impl Ranking {
         if let Some(others) = self.find_others() {
             let amount = match self.kind {
                 RankingKind::Sum(_) => format!("a sum of {}", others.format()),
+                _ if others.units == 0 => "ballots".to_owned(),
                 _ => format_count(others.units, "ballot"),
             };
             warnings.push(format!(
-                "the ranking lacks {amount} in rows beyond the limit `max_keys`"
+                "the ranking lacks {amount} in rows beyond the limit of `max_keys` or of its tenant"
             ));
         }
         warnings

@@ -1,7 +1,7 @@
 //! A ranking in the HTTP interface. Rows without a value have lists of their own, so that every item of `rows` has a
 //! number.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
 use super::{FoundRow, Ranking, RankingKind, RankingRow, RowValue};
@@ -198,55 +198,43 @@ impl TryFrom<ValueJson> for RowValue {
     }
 }
 
-impl From<Ranking> for RankingJson {
-    fn from(ranking: Ranking) -> Self {
-        let RankingGaps {
-            catching_up,
-            left_out,
-            other_limit,
-            has_cut_ties: cut_ties,
-        } = ranking.gaps;
-        let warning = ranking.format_warnings();
-        let gaps = Self {
-            catching_up,
-            left_out,
-            other_limit,
-            cut_ties,
-            warning,
+impl Serialize for Ranking {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        RankingJson::from(self).serialize(serializer)
+    }
+}
+
+impl From<&Ranking> for RankingJson {
+    fn from(ranking: &Ranking) -> Self {
+        let Ranking {
+            order,
+            others,
+            size,
+            min_ballots,
+            gaps,
+            ..
+        } = *ranking;
+        let mut json = Self {
+            by: ranking.by.clone(),
+            order,
+            then: ranking.then.clone(),
+            others,
+            size,
+            total: Some(ranking.total).filter(|total| *total > size),
+            offset: Some(ranking.offset).filter(|offset| *offset > 0),
+            found: ranking.found,
+            rows: Vec::with_capacity(ranking.rows.len()),
+            duration: ranking.is_duration,
+            min_ballots,
+            catching_up: gaps.catching_up,
+            left_out: gaps.left_out,
+            other_limit: gaps.other_limit,
+            cut_ties: gaps.has_cut_ties,
+            warning: ranking.format_warnings(),
             ..Self::default()
         };
 
-        let Ranking {
-            by,
-            kind,
-            order,
-            then,
-            others,
-            size,
-            total,
-            offset,
-            found,
-            rows,
-            min_ballots,
-            ..
-        } = ranking;
-        let duration = ranking.is_duration;
-        let total = Some(total).filter(|total| *total > size);
-        let offset = Some(offset).filter(|offset| *offset > 0);
-        let mut json = Self {
-            by,
-            order,
-            then,
-            others,
-            size,
-            total,
-            offset,
-            found,
-            duration,
-            min_ballots,
-            ..gaps
-        };
-        match kind {
+        match ranking.kind.clone() {
             RankingKind::Count => {}
             RankingKind::Sum(field) => json.sum = Some(field),
             RankingKind::Average {
@@ -258,13 +246,14 @@ impl From<Ranking> for RankingJson {
             }
             RankingKind::Best(field) => json.best = Some(field),
         }
+
         for RankingRow {
             key,
             place,
             value,
             then,
             is_only_listed,
-        } in rows
+        } in ranking.rows.iter().cloned()
         {
             let then = then
                 .into_iter()

@@ -1,7 +1,13 @@
 //! Plays generated contests, and compares every kind of ranking with a plain recount of the log.
 
 mod catch_up;
+mod limits;
 mod model;
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+};
 
 use jiff::Timestamp;
 use proptest::prelude::*;
@@ -43,6 +49,8 @@ enum Act {
     Redefine(u16),
     /// Writes at most this many of the missing supplements, as a process does before it crashes.
     CatchUp(usize),
+    /// Sets `max_keys` of all tallies.
+    Limit(usize),
 }
 
 fn generate_act() -> impl Strategy<Value = Act> {
@@ -67,6 +75,7 @@ fn generate_act() -> impl Strategy<Value = Act> {
         1 => text().prop_map(Act::Restore),
         3 => any::<u16>().prop_map(Act::Redefine),
         2 => (1..20_usize).prop_map(Act::CatchUp),
+        3 => (1..6_usize).prop_map(Act::Limit),
     ]
 }
 
@@ -118,6 +127,10 @@ struct Stores {
     ledger: Vec<LedgerEntry>,
     /// Each ballot with the position of its entry.
     log: Vec<(usize, Ballot<'static>)>,
+    /// Keys that have a row, by tally.
+    keys: BTreeMap<String, BTreeSet<String>>,
+    /// Follows all changes.
+    index: Arc<Mutex<RankingIndex>>,
 }
 
 impl Stores {
@@ -127,6 +140,8 @@ impl Stores {
             revisions: vec![],
             ledger: vec![],
             log: vec![],
+            keys: BTreeMap::new(),
+            index: Arc::default(),
         }
     }
 
@@ -154,7 +169,6 @@ impl Stores {
             kind: self.definition.kind,
             revision: self.definition.revision(),
             words: vec![],
-            slot: 0,
             producer: Uuid::nil(),
             number: 1,
             ballots: ballots.len() as u32,
@@ -172,6 +186,7 @@ impl Stores {
             .for_each(|ballot| self.definition.check_ballot(&batch, ballot).unwrap());
         let verdicts = vec![BallotVerdict::Counted; ballots.len()];
         let mut entry = LedgerEntry::from_verdicts(&self.definition, &batch, &verdicts).unwrap();
+        limits::limit_keys(&mut self.keys, &self.definition, &mut entry);
         for ruling in BatchRuling::list(&batch, &verdicts)
             .iter()
             .filter(|_| !self.definition.voters.corrections)
@@ -239,6 +254,14 @@ impl Stores {
                 return model.rule(undo, is_voter, number);
             }
             Act::CatchUp(entries) => return self.catch_up(entries),
+            Act::Limit(keys) => {
+                let mut changed = self.definition.clone();
+                changed
+                    .tallies
+                    .iter_mut()
+                    .for_each(|tally| tally.max_keys = keys);
+                changed.reparse().unwrap()
+            }
             Act::Redefine(tallies) => select_tallies(&self.definition, tallies),
             Act::Rename(old, new) if old == new => return,
             Act::Rename(old, new) => {
@@ -336,7 +359,8 @@ proptest! {
             stores.check_complete_rankings(&model);
         }
         stores.catch_up(usize::MAX);
-        prop_assert!(stores.assess_coverage().is_complete());
+        let coverage = stores.assess_coverage();
+        prop_assert!(coverage.is_complete() && coverage.cut.is_empty(), "{coverage:?}");
         stores.check_export(&model);
 
         let counts = stores.read_counts();

@@ -109,26 +109,12 @@ fn only_closed_and_settled_standings_are_final() {
     );
 }
 
-#[test]
-fn counts_of_slots_are_added_up() {
-    let mut sum = counts(&[("bands/A", 5)]);
-    sum.merge(&counts(&[("bands/A", 2), ("bands/B", 1)]));
-    assert_eq!(sum, counts(&[("bands/A", 7), ("bands/B", 1)]));
-}
-
-/// Counters of two slots from version `d982ea0`, which counted each spelling separately.
+/// Entries from version `d982ea0` counted each spelling separately.
 #[test]
 fn older_counters_in_two_spellings_are_one_row() {
-    let mut sum = Counts::default();
-    sum.merge(&counts(&[
-        ("bands/Café", 2),
-        ("bands/Luna", 3),
-        ("albums/Café/Té", 1),
-    ]));
-    sum.merge(&counts(&[
-        ("bands/Cafe\u{301}", 2),
-        ("albums/Cafe\u{301}/Te\u{301}", 4),
-    ]));
+    let mut sum = counts(&[("bands/Café", 2), ("bands/Luna", 3), ("albums/Café/Té", 1)]);
+    sum.add("bands\u{1f}Cafe\u{301}", 2);
+    sum.add("albums\u{1f}Cafe\u{301}\u{1f}Te\u{301}", 4);
     let standings = Standings::rank(&samples::bands(), &sum, OPEN, StandingsFilter::default());
     assert_eq!(
         ranks(&standings.tallies["bands"]),

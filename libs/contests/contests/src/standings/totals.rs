@@ -4,7 +4,7 @@ use super::{Counts, Totals};
 use crate::{
     Definition, FieldValue,
     corrections::{Corrections, LogVerdict},
-    ledger::{LedgerEntry, MISSING_PREFIX, combine_amounts, count_tally, list_counters},
+    ledger::{LedgerEntry, MISSING_PREFIX, count_tally},
     spelling::normalized,
 };
 
@@ -86,24 +86,12 @@ impl Counts {
         let names = [tally.to_owned(), format!("{MISSING_PREFIX}{tally}")];
         names
             .iter()
-            .map(|name| list_counters(&self.counters, name).count())
+            .map(|name| self.counters.select(name).len())
             .sum()
     }
 
     /// Adds to a counter. Older entries may spell one key in several ways; normalizing merges them.
-    fn add(&mut self, counter: &str, amount: i64) {
-        let counter = normalized(counter);
-        match self.counters.get_mut(&*counter) {
-            Some(sum) => *sum = combine_amounts(&counter, *sum, amount),
-            None => drop(self.counters.insert(counter.into_owned(), amount)),
-        }
-    }
-
-    /// Adds another slot's counts.
-    pub fn merge(&mut self, other: &Self) {
-        self.totals.merge(&other.totals);
-        for (counter, amount) in &other.counters {
-            self.add(counter, *amount);
-        }
+    pub(super) fn add(&mut self, counter: &str, amount: i64) {
+        self.counters.add(&normalized(counter), amount);
     }
 }

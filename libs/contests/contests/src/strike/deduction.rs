@@ -164,15 +164,15 @@ impl Counts {
             match next_best.get(&counter) {
                 Some(value) => self.counters.insert(counter, *value),
                 None => self.counters.remove(&counter),
-            };
+            }
         }
         for Effect {
             counter, amount, ..
         } in &added
         {
-            self.counters
-                .entry(counter.clone())
-                .and_modify(|sum| *sum -= amount);
+            if self.counters.contains_key(counter) {
+                self.counters.add(counter, -amount);
+            }
         }
         for Effect { counter, .. } in &added {
             if self.is_empty(counter) {

@@ -28,7 +28,7 @@ pub const RULING_COUNT: &str = "!r";
 /// and is odd for a strike.
 pub const MARKS: &str = "^!s";
 /// Name of the counters with what a ballot has added. Keys are the ballot and the name of a counter.
-pub(super) const EFFECTS: &str = "^!e";
+pub(crate) const EFFECTS: &str = "^!e";
 /// Name of the counters with the values behind a batch's highest one, which replaces them in the ledger. Keys are the
 /// batch, a value and the name of a counter. The amount is the number of ballots with that value.
 pub(super) const BATCH_VALUES: &str = "^!v";

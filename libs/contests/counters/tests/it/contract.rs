@@ -3,36 +3,38 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 use contests::{
-    Increment, LedgerEntry,
+    EntryNumbers, Increment, LedgerEntry,
     definition::ContestRevision,
     standings::{Counts, Totals},
 };
-use counters::{CounterSlot, CounterStore, EmbeddedCounterStore, EntryOutcome, RedisCounterStore};
+use counters::{CounterCopy, CounterSet, CounterStore, EmbeddedCounterStore, RedisCounterStore};
 use embedded::Database;
 use futures::future::join_all;
-use jiff::{SignedDuration, Timestamp};
-use testkit::{RedisCluster, until};
+use jiff::Timestamp;
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use testkit::RedisCluster;
 use uuid::Uuid;
 
 type Store = Arc<dyn CounterStore>;
 
+static LAST_NUMBER: AtomicU64 = AtomicU64::new(0);
+
 pub const LONG: Duration = Duration::from_secs(60);
 
-pub fn slot(generation: u32) -> CounterSlot {
-    CounterSlot {
+pub fn new_set(generation: u32) -> CounterSet {
+    CounterSet {
         contest: Uuid::now_v7().simple().to_string(),
         generation,
-        slot: 3,
     }
 }
 
-pub fn entry(slot: &CounterSlot, increments: usize) -> LedgerEntry {
+pub fn entry(set: &CounterSet, increments: usize) -> LedgerEntry {
     let increment = |n: usize| Increment {
         tally: "names".into(),
         key: format!("key-{n:05}"),
@@ -40,11 +42,10 @@ pub fn entry(slot: &CounterSlot, increments: usize) -> LedgerEntry {
     };
     LedgerEntry {
         batch: Uuid::now_v7(),
-        contest: slot.contest.clone(),
+        contest: set.contest.clone(),
         revision: ContestRevision(1),
-        slot: slot.slot,
         producer: Uuid::from_u128(7),
-        number: 1,
+        number: LAST_NUMBER.fetch_add(1, Ordering::Relaxed) + 1,
         cumulative: 9,
         confirmed: 0,
         last: false,
@@ -59,15 +60,12 @@ pub fn entry(slot: &CounterSlot, increments: usize) -> LedgerEntry {
     }
 }
 
-pub fn soon() -> Timestamp {
-    Timestamp::now() + SignedDuration::from_secs(60)
-}
-
-pub async fn apply(store: &dyn CounterStore, entries: &[LedgerEntry]) -> Vec<EntryOutcome> {
-    store
-        .apply_entries(1, entries, soon())
-        .await
-        .expect("an answer")
+pub async fn apply(store: &dyn CounterStore, entries: &[LedgerEntry]) -> Vec<bool> {
+    let set = CounterSet {
+        contest: entries[0].contest.clone(),
+        generation: 1,
+    };
+    store.apply_entries(&set, entries).await.expect("an answer")
 }
 
 pub fn expected(entries: &[LedgerEntry]) -> Counts {
@@ -77,178 +75,177 @@ pub fn expected(entries: &[LedgerEntry]) -> Counts {
 }
 
 async fn a_counter_of_best_values_keeps_its_highest_amount(store: Store) {
-    let slot = slot(1);
+    let set = new_set(1);
     let best = |amount| LedgerEntry {
         increments: vec![Increment {
             tally: "^best".into(),
             key: "a".into(),
             amount,
         }],
-        ..entry(&slot, 0)
+        ..entry(&set, 0)
     };
     for (amounts, highest) in [([-9, -7], -7), ([-8, -20], -7), ([4, 1], 4)] {
         apply(&*store, &amounts.map(best)).await;
         assert_eq!(
-            store.read_counts(&slot).await.expect("an answer").counters["^best\u{1f}a"],
-            highest
+            store
+                .read_counts(&set)
+                .await
+                .expect("an answer")
+                .counters
+                .get("^best\u{1f}a"),
+            Some(&highest)
         );
     }
 }
 
-async fn an_entry_is_applied_once(store: Store) {
-    let slot = slot(1);
-    assert_eq!(store.read_version(&slot).await.expect("an answer"), 0);
-    assert_eq!(
-        store.read_counts(&slot).await.expect("an answer"),
-        Counts::default()
-    );
-    let (one, two) = (entry(&slot, 3), entry(&slot, 2));
-    assert_eq!(
-        apply(&*store, &[one.clone(), two.clone()]).await,
-        [EntryOutcome::Applied, EntryOutcome::Applied]
-    );
-    let again = apply(&*store, &[one.clone(), two.clone()]).await;
-    assert!(
-        again
-            .iter()
-            .all(|applied| matches!(applied, EntryOutcome::AlreadyApplied(since) if *since < LONG)),
-        "{again:?}"
-    );
-    assert_eq!(
-        store.read_counts(&slot).await.expect("an answer"),
-        expected(&[one, two])
-    );
-    assert_eq!(store.read_version(&slot).await.expect("an answer"), 2);
+async fn a_copy_follows_a_large_set_through_changes_and_a_loss(store: Store) {
+    let set = new_set(1);
+    let mut copy = CounterCopy::default();
+    let mut entries = Vec::new();
+
+    // The set is small at first. Later the copy falls further behind than Redis keeps changes.
+    let steps: [&[usize]; 5] = [
+        &[3],
+        &[300],
+        &[12_000],
+        &[1, 0, 2],
+        &[6_000, 7_000, 1, 13_000],
+    ];
+    for sizes in steps {
+        for size in sizes {
+            entries.push(entry(&set, *size));
+            apply(&*store, &entries[entries.len() - 1..]).await;
+        }
+        let counts = copy.update(&*store, &set).await.expect("an answer");
+        assert!(*counts == expected(&entries), "after {sizes:?}");
+    }
+
+    // The new set has as many entries as the lost one.
+    store.delete_set(&set).await.expect("an answer");
+    let entries = Vec::from_iter(entries.iter().map(|_| entry(&set, 400)));
+    apply(&*store, &entries).await;
+    let counts = copy.update(&*store, &set).await.expect("an answer");
+    assert_eq!(*counts, expected(&entries));
+}
+
+async fn a_copy_that_is_read_during_writes_has_whole_entries(store: Store) {
+    let set = new_set(1);
+    apply(&*store, &[entry(&set, 16_000)]).await;
+
+    let write = async {
+        for _ in 0..30 {
+            apply(&*store, &[entry(&set, 100)]).await;
+        }
+    };
+    let read = async {
+        for _ in 0..3 {
+            let counts = store.read_counts(&set).await.expect("an answer");
+            let sum: i64 = counts.counters.iter().map(|(_, amount)| amount).sum();
+            assert_eq!(
+                sum.unsigned_abs(),
+                32_000 + 200 * (counts.totals.batches - 1)
+            );
+        }
+    };
+    tokio::join!(write, read);
+}
+
+/// Applies entries of three producers in any order, with gaps and repeats, and compares with a plain set.
+async fn each_entry_is_applied_once_in_any_order(store: Store) {
+    let mut random = StdRng::seed_from_u64(103);
+    let set = new_set(1);
+    let (mut numbers, mut counts) = (EntryNumbers::default(), Counts::default());
+
+    for _ in 0..60 {
+        let mut entries = Vec::new();
+        for _ in 0..random.random_range(1..8) {
+            let first = if random.random_bool(0.1) {
+                (1 << 46) - 40
+            } else {
+                0
+            };
+            entries.push(LedgerEntry {
+                producer: Uuid::from_u128(random.random_range(1..4)),
+                number: first + random.random_range(1..=40),
+                ..entry(&set, [0, 3, 499, 500, 1_201][random.random_range(0..5)])
+            });
+        }
+
+        for (entry, is_new) in entries.iter().zip(apply(&*store, &entries).await) {
+            assert_eq!(is_new, !numbers.contains(entry.producer, entry.number));
+            if is_new {
+                numbers.insert(entry.producer, entry.number..=entry.number);
+                counts.add_entry(entry);
+            }
+        }
+        assert_eq!(store.read_numbers(&set).await.expect("an answer"), numbers);
+    }
+    assert_eq!(store.read_counts(&set).await.expect("an answer"), counts);
 }
 
 async fn an_entry_applied_concurrently_counts_once(store: Store) {
-    let slot = slot(1);
-    let one = entry(&slot, 700);
-    let entries = [one.clone()];
+    let set = new_set(1);
+    let entries = [entry(&set, 12_345)];
     let all = join_all((0..8).map(|_| apply(&*store, &entries))).await;
-    assert!(
-        all.iter()
-            .flatten()
-            .any(|applied| *applied == EntryOutcome::Applied)
-    );
+    assert_eq!(all.concat().into_iter().filter(|is_new| *is_new).count(), 1);
     assert_eq!(
-        store.read_counts(&slot).await.expect("an answer"),
-        expected(&[one])
+        store.read_counts(&set).await.expect("an answer"),
+        expected(&entries)
     );
 }
 
-/// Has more counters than fit into one script call.
-async fn a_large_entry_is_applied_completely(store: Store) {
-    let slot = slot(1);
-    let one = entry(&slot, 2_345);
-    assert_eq!(
-        apply(&*store, std::slice::from_ref(&one)).await,
-        [EntryOutcome::Applied]
-    );
-    assert!(matches!(
-        apply(&*store, std::slice::from_ref(&one)).await[..],
-        [EntryOutcome::AlreadyApplied(_)]
-    ));
-    assert_eq!(
-        store.read_counts(&slot).await.expect("an answer"),
-        expected(&[one])
-    );
+async fn a_set_has_a_version_only_after_it_was_filled(store: Store) {
+    let set = new_set(1);
+    let read_version = async || store.read_version(&set).await.expect("an answer");
+    apply(&*store, &[entry(&set, 1)]).await;
+    store.mark_filled(&set, 2).await.expect("an answer");
+    assert_eq!(read_version().await, None);
+
+    store.mark_filled(&set, 1).await.expect("an answer");
+    apply(&*store, &[entry(&set, 1)]).await;
+    assert_eq!(read_version().await, Some(2));
+
+    store.delete_set(&set).await.expect("an answer");
+    apply(&*store, &[entry(&set, 1)]).await;
+    assert_eq!(read_version().await, None);
 }
 
-async fn an_entry_is_not_applied_after_its_deadline(store: Store) {
-    let slot = slot(1);
-    let one = [entry(&slot, 1)];
-    let past = Timestamp::now() - SignedDuration::from_secs(5);
-    assert_eq!(
-        store.apply_entries(1, &one, past).await.expect("an answer"),
-        [EntryOutcome::TooLate]
-    );
-    assert_eq!(
-        store.read_counts(&slot).await.expect("an answer"),
-        Counts::default()
-    );
-    apply(&*store, &one).await;
-    assert!(matches!(
-        store.apply_entries(1, &one, past).await.expect("an answer")[..],
-        [EntryOutcome::AlreadyApplied(_)]
-    ));
-}
-
-async fn generations_and_slots_are_separate(store: Store) {
-    let one = slot(1);
+async fn generations_are_separate(store: Store) {
+    let one = new_set(1);
     let entries = [entry(&one, 1)];
     apply(&*store, &entries).await;
-    let next = CounterSlot {
+
+    let next = CounterSet {
         generation: 2,
         ..one.clone()
     };
     assert_eq!(
-        store.read_counts(&next).await.expect("an answer"),
-        Counts::default()
-    );
-    assert_eq!(
         store
-            .apply_entries(2, &entries, soon())
+            .apply_entries(&next, &entries)
             .await
             .expect("an answer"),
-        [EntryOutcome::Applied]
+        [true]
     );
-    store.delete_slot(&one).await.expect("an answer");
+    store.delete_set(&one).await.expect("an answer");
     assert_eq!(
         store.read_counts(&one).await.expect("an answer"),
         Counts::default()
+    );
+    assert!(
+        store
+            .read_numbers(&one)
+            .await
+            .expect("an answer")
+            .is_empty()
     );
     assert_eq!(
         store.read_counts(&next).await.expect("an answer"),
         expected(&entries)
     );
-    let other = CounterSlot { slot: 4, ..next };
-    assert_eq!(store.read_version(&other).await.expect("an answer"), 0);
-}
-
-async fn forgotten_entries_keep_their_counts(store: Store) {
-    let slot = slot(1);
-    let one = [entry(&slot, 1_100)];
-    apply(&*store, &one).await;
-    assert!(
-        store
-            .list_applied_parts(&slot, Timestamp::now() - LONG, 100)
-            .await
-            .expect("an answer")
-            .is_empty()
-    );
-    let members = until("it is remembered", LONG, || async {
-        let members = store
-            .list_applied_parts(&slot, Timestamp::now(), 100)
-            .await
-            .map_err(|e| e.to_string())?;
-        if members.is_empty() {
-            Err("not yet".to_owned())
-        } else {
-            Ok(members)
-        }
-    });
-    let members = members.await.expect("it is remembered");
-    assert!(members.iter().all(|member| member.batch == one[0].batch));
-    store
-        .forget_parts(&slot, &members)
-        .await
-        .expect("an answer");
-    assert!(
-        store
-            .list_applied_parts(&slot, Timestamp::now(), 100)
-            .await
-            .expect("an answer")
-            .is_empty()
-    );
-    assert_eq!(
-        store.read_counts(&slot).await.expect("an answer"),
-        expected(&one)
-    );
 }
 
 async fn an_entry_without_ballots_counts_as_a_batch(store: Store) {
-    let slot = slot(1);
+    let set = new_set(1);
     let empty = LedgerEntry {
         ballots: 0,
         counted: 0,
@@ -256,10 +253,10 @@ async fn an_entry_without_ballots_counts_as_a_batch(store: Store) {
         conflicting: 0,
         over_limit: 0,
         dead: 0,
-        ..entry(&slot, 0)
+        ..entry(&set, 0)
     };
     apply(&*store, &[empty]).await;
-    let totals = store.read_counts(&slot).await.expect("an answer").totals;
+    let totals = store.read_counts(&set).await.expect("an answer").totals;
     assert_eq!(
         totals,
         Totals {
@@ -269,108 +266,23 @@ async fn an_entry_without_ballots_counts_as_a_batch(store: Store) {
     );
 }
 
-/// Mixes entries that share a call with large, already applied and repeated ones.
-async fn many_entries_in_one_call_are_applied_once_each(store: Store) {
-    let (here, there) = (slot(1), CounterSlot { slot: 4, ..slot(1) });
-    let sizes = [3, 0, 480, 20, 499, 1, 500, 2, 1_200, 40];
-    let entries: Vec<LedgerEntry> = sizes
-        .iter()
-        .flat_map(|n| [entry(&here, *n), entry(&there, *n / 2)])
-        .collect();
-    let early: Vec<LedgerEntry> = entries.iter().step_by(7).cloned().collect();
-    assert!(
-        apply(&*store, &early)
-            .await
-            .iter()
-            .all(|applied| *applied == EntryOutcome::Applied)
-    );
-    let twice: Vec<LedgerEntry> = entries.iter().chain(&entries[3..6]).cloned().collect();
-    let applied = apply(&*store, &twice).await;
-    assert_eq!(applied.len(), twice.len());
-    for (at, applied) in applied[..entries.len()].iter().enumerate() {
-        let twice = (3..6).contains(&at);
-        assert!(
-            twice || (*applied == EntryOutcome::Applied) == (at % 7 != 0),
-            "{at}: {applied:?}"
-        );
-    }
-    for slot in [&here, &there] {
-        let of: Vec<LedgerEntry> = entries
-            .iter()
-            .filter(|entry| entry.contest == slot.contest)
-            .cloned()
-            .collect();
-        assert_eq!(
-            store.read_counts(slot).await.expect("an answer"),
-            expected(&of)
-        );
-        assert_eq!(
-            store.read_version(slot).await.expect("an answer"),
-            u64::try_from(of.len()).expect("few")
-        );
-    }
-}
-
 /// A sum must never cause an error, because the entry would be applied again without end.
 async fn a_counter_stops_at_its_highest_value(store: Store) {
-    let slot = slot(1);
+    let set = new_set(1);
     let large = |_| {
-        let mut one = entry(&slot, 2);
+        let mut one = entry(&set, 2);
         one.increments[0].amount = 1 << 52;
         one.increments[1].amount = -(1 << 52);
         one
     };
     let entries: Vec<LedgerEntry> = (0..5).map(large).collect();
     for one in &entries {
-        assert_eq!(
-            apply(&*store, std::slice::from_ref(one)).await,
-            [EntryOutcome::Applied]
-        );
+        assert_eq!(apply(&*store, std::slice::from_ref(one)).await, [true]);
     }
-    let counts = store.read_counts(&slot).await.expect("an answer");
-    let sums: Vec<i64> = counts.counters.values().copied().collect();
+    let counts = store.read_counts(&set).await.expect("an answer");
+    let sums: Vec<i64> = counts.counters.iter().map(|(_, sum)| sum).collect();
     assert_eq!(sums, [1 << 53, -(1 << 53)]);
     assert_eq!(counts.totals.batches, 5);
-}
-
-/// Readers that see an entry applied in part notice that the version changes later, and read again.
-async fn readers_notice_that_an_entry_was_applied_only_in_part(store: Store) {
-    let slot = slot(1);
-    let (checks, over) = (AtomicU64::new(0), AtomicBool::new(false));
-    let seen = parking_lot::Mutex::new((0, Counts::default()));
-    let watching = async {
-        while !over.load(Ordering::Relaxed) {
-            let version = store.read_version(&slot).await.expect("an answer");
-            if version != seen.lock().0 {
-                let counts = store.read_counts(&slot).await.expect("an answer");
-                *seen.lock() = (counts.totals.batches, counts);
-            }
-            checks.fetch_add(1, Ordering::Relaxed);
-            // Otherwise a store that answers immediately would never let the other future run.
-            tokio::task::yield_now().await;
-        }
-    };
-    let applying = async {
-        let mut all = Counts::default();
-        for _ in 0..8 {
-            let entry = entry(&slot, 2_345);
-            all.add_entry(&entry);
-            apply(&*store, &[entry]).await;
-            let checked = checks.load(Ordering::Relaxed) + 2;
-            until("two more checks", LONG, || async {
-                if checks.load(Ordering::Relaxed) >= checked {
-                    Ok(())
-                } else {
-                    Err("not yet")
-                }
-            })
-            .await
-            .expect("two more checks");
-            assert_eq!(seen.lock().1, all);
-        }
-        over.store(true, Ordering::Relaxed);
-    };
-    futures::future::join(watching, applying).await;
 }
 
 macro_rules! contract {
@@ -396,15 +308,13 @@ macro_rules! contract {
 }
 
 contract! {
-    an_entry_is_applied_once,
+    each_entry_is_applied_once_in_any_order,
     a_counter_of_best_values_keeps_its_highest_amount,
     an_entry_applied_concurrently_counts_once,
-    a_large_entry_is_applied_completely,
-    readers_notice_that_an_entry_was_applied_only_in_part,
-    many_entries_in_one_call_are_applied_once_each,
-    an_entry_is_not_applied_after_its_deadline,
-    generations_and_slots_are_separate,
-    forgotten_entries_keep_their_counts,
+    a_set_has_a_version_only_after_it_was_filled,
+    generations_are_separate,
+    a_copy_follows_a_large_set_through_changes_and_a_loss,
+    a_copy_that_is_read_during_writes_has_whole_entries,
     an_entry_without_ballots_counts_as_a_batch,
     a_counter_stops_at_its_highest_value,
 }

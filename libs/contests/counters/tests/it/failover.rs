@@ -1,11 +1,11 @@
 //! Contest counters after a fail-over of a Redis Cluster, and with invalid data.
 
-use counters::{CounterStore, EntryOutcome, RedisCounterStore};
+use counters::{CounterStore, RedisCounterStore};
 use testkit::{RedisCluster, until};
 
-use crate::contract::{LONG, apply, entry, expected, slot, soon};
+use crate::contract::{LONG, apply, entry, expected, new_set};
 
-/// A fail-over loses acknowledged writes that had not reached the replica: the counters together with the batch ids, so
+/// A fail-over loses acknowledged writes that had not reached the replica: the counters together with the numbers, so
 /// that applying the entries again restores the same counts.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
@@ -16,9 +16,9 @@ async fn entries_lost_in_a_failover_can_be_applied_again_once() {
     let store = RedisCounterStore::connect(&cluster.url())
         .await
         .expect("the cluster answers");
-    let slot = slot(1);
-    let key = format!("{{c:{}:{}}}:g1:n", slot.contest, slot.slot);
-    let (kept, lost) = (entry(&slot, 3), entry(&slot, 800));
+    let set = new_set(1);
+    let key = format!("{{counts:{}}}:g1", set.contest);
+    let (kept, lost) = (entry(&set, 3), entry(&set, 800));
     apply(&store, std::slice::from_ref(&kept)).await;
     let master = cluster.master_of(&key).await.expect("a master");
     let replica = cluster.replica_of(master).await.expect("a replica");
@@ -40,16 +40,13 @@ async fn entries_lost_in_a_failover_can_be_applied_again_once() {
     .expect("a fail-over");
     let entries = [kept, lost];
     let again = until("it is applied", LONG, || {
-        store.apply_entries(1, &entries, soon())
+        store.apply_entries(&set, &entries)
     })
     .await
     .expect("it is applied");
-    assert!(
-        matches!(again[0], EntryOutcome::AlreadyApplied(_)),
-        "{again:?}"
-    );
+    assert!(!again[0], "{again:?}");
     assert_eq!(
-        store.read_counts(&slot).await.expect("an answer"),
+        store.read_counts(&set).await.expect("an answer"),
         expected(&entries)
     );
     until("it is known", LONG, || async {
@@ -79,19 +76,14 @@ async fn an_invalid_counter_is_an_error_and_nothing_is_written() {
             .await
             .expect("an answer");
     }
-    let slot = slot(1);
-    let key = format!("{{c:{}:{}}}:g1:n", slot.contest, slot.slot);
+    let set = new_set(1);
+    let key = format!("{{counts:{}}}:g1", set.contest);
     let master = cluster.master_of(&key).await.expect("a master");
     cluster
         .ask(master, &["HSET", &key, "names\u{1f}key-00001", "no number"])
         .await
         .expect("an answer");
-    assert!(
-        store
-            .apply_entries(1, &[entry(&slot, 3)], soon())
-            .await
-            .is_err()
-    );
+    assert!(store.apply_entries(&set, &[entry(&set, 3)]).await.is_err());
     assert_eq!(
         cluster
             .ask(master, &["HLEN", &key])
@@ -103,8 +95,5 @@ async fn an_invalid_counter_is_an_error_and_nothing_is_written() {
         .ask(master, &["DEL", &key])
         .await
         .expect("an answer");
-    assert_eq!(
-        apply(&store, &[entry(&slot, 3)]).await,
-        [EntryOutcome::Applied]
-    );
+    assert_eq!(apply(&store, &[entry(&set, 3)]).await, [true]);
 }

@@ -381,7 +381,7 @@ pub const METRICS: &[Metric] = {
             Counter,
             &["contest", "outcome"],
             "Handled ballots by outcome: counted, duplicate, conflicting (a known id with other content), over_limit, \
-             dead",
+             dead, late",
         ),
         metric(
             "tally_batch_ballots",
@@ -405,7 +405,7 @@ pub const METRICS: &[Metric] = {
             "tally_ledger_backlog_entries",
             Gauge,
             &["contest"],
-            "Ledger entries that Redis may not hold yet",
+            "Ledger entries that the counters lacked at the last sweep",
         ),
         metric(
             "tally_lost_ballots",

@@ -34,6 +34,7 @@ fn standings(tally: &str, rows: Vec<RankingRow>, counted: u64) -> Standings {
         settled: true,
         lost: 0,
         loss_accepted: false,
+        cut: vec![],
         version: 1,
         totals: Totals {
             counted,

@@ -53,15 +53,29 @@ pub async fn send_ranking(
         return Ok(Redirect::to(&format!("/standings/{}", standings.contest)).into_response());
     };
 
+    // A large ranking takes several requests. Rows may move between them while ballots arrive.
+    let writer = CsvWriter::new(true);
+    let mut table = writer.format_ranking(ranking);
+    let mut is_complete = ranking.list_warnings().is_empty();
+    let mut later = reader.client.read_later_rows(&standings, tally).await?;
+    while let Some(page) = later {
+        if let Some(ranking) = page.tallies.get(tally) {
+            let text = writer.format_ranking(ranking);
+            table += text.split_once('\n').unwrap_or_default().1;
+        }
+        is_complete &= page.version == standings.version;
+        later = reader.client.read_later_rows(&page, tally).await?;
+    }
+
     // A table has no room for a warning.
-    let subject = if ranking.list_warnings().is_empty() {
+    let subject = if is_complete {
         tally.clone()
     } else {
         format!("{tally}-incomplete")
     };
     Ok(send_table(
         &name_file(&standings.contest, asked.round, &subject),
-        &CsvWriter::new(true).format_ranking(ranking),
+        &table,
     ))
 }
 

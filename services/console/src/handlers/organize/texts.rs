@@ -6,7 +6,8 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse as _, Redirect, Response},
 };
-use contests::Definition;
+use client::Client;
+use contests::{Definition, Standings, definition::Tally};
 use maud::Html;
 use serde::Deserialize;
 use task_model::Problem;
@@ -67,10 +68,14 @@ async fn render_page(
     search: &str,
     problems: &[Problem],
 ) -> Result<Html, PageError> {
-    let ((_, definition), standings) = tokio::try_join!(
+    let ((_, definition), mut standings) = tokio::try_join!(
         reader.client.contest_defined(name),
         reader.client.standings(name, &[])
     )?;
+    if !search.trim().is_empty() {
+        add_later_matches(&reader.client, &definition, &mut standings, search).await?;
+    }
+
     Ok(organize::render_texts_page(
         &definition,
         &standings,
@@ -78,6 +83,34 @@ async fn render_page(
         problems,
         reader.signed_in(),
     ))
+}
+
+/// Adds the matching rows beyond the first answer of the server.
+async fn add_later_matches(
+    client: &Client,
+    definition: &Definition,
+    standings: &mut Standings,
+    search: &str,
+) -> Result<(), client::Error> {
+    let wanted = search.trim().to_lowercase();
+    let is_typed = |position: &usize| definition.fields[*position].is_typed();
+    let tallies = definition.tallies.iter();
+
+    for Tally { name, .. } in tallies.filter(|tally| tally.by.iter().any(is_typed)) {
+        let mut matches = Vec::new();
+        let mut later = client.read_later_rows(standings, name).await?;
+        while let Some(page) = later {
+            let rows = page.tallies.values().flat_map(|ranking| &ranking.rows);
+            let found = rows.filter(|row| row.key.concat().to_lowercase().contains(&wanted));
+            matches.extend(found.cloned());
+            later = client.read_later_rows(&page, name).await?;
+        }
+
+        if let Some(ranking) = standings.tallies.get_mut(name) {
+            ranking.rows.extend(matches);
+        }
+    }
+    Ok(())
 }
 
 pub async fn change_text(

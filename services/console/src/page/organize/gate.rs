@@ -9,7 +9,7 @@ use super::{jury::render_jury, manage_path, texts::render_removal};
 use crate::{
     page::{
         format_number,
-        standings::{render_loss, state_badge},
+        standings::{render_cut, render_loss, state_badge},
     },
     time::render_time_left,
 };
@@ -59,7 +59,10 @@ pub fn manage_live(managed: &ManagedContest) -> Html {
         @if let Some(warning) = moved.filter(|_| managed.definition.audience.is_some()) {
             p #moved .reason.busy role="alert" data-key="moved" { (warning) }
         }
-        @if let Some(standings) = standings { (render_loss(&standings.contest, standings.lost, standings.loss_accepted)) }
+        @if let Some(standings) = standings {
+            (render_loss(&standings.contest, standings.lost, standings.loss_accepted))
+            (render_cut(standings))
+        }
         dl.facts {
             div { dt { "State" } dd #state { (state_badge(state, standings.is_some_and(|standings| standings.r#final))) } }
             @if let Some(standings) = standings {
@@ -119,7 +122,7 @@ fn render_commands(managed: &ManagedContest) -> Html {
                 @if has_planned_close { (render_button("Keep open", true)) }
             } @else {
                 @if let Some((standings, reveal)) = managed.standings.as_ref().and_then(|all| Some((all, all.reveal?))) {
-                    @if standings.lost == 0 || standings.loss_accepted { (render_reveal(&managed.contest.name, reveal, standings.r#final)) }
+                    @if (standings.lost == 0 || standings.loss_accepted) && standings.cut.is_empty() { (render_reveal(&managed.contest.name, reveal, standings.r#final)) }
                 }
                 (render_button("Open now", true))
             }

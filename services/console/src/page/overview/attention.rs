@@ -224,6 +224,10 @@ fn add_contest(issues: &mut Vec<Issue>, open: &OpenContest, flow: Option<&Flow>)
             let text = format!("{} lost", format_count(standings.lost, "accepted ballot"));
             issues.push(Issue::error(subject, path, text));
         }
+        Ok(standings) if !standings.cut.is_empty() => {
+            let text = format!("Rows are missing in {}", standings.cut.join(", "));
+            issues.push(Issue::warning(subject, path, text));
+        }
         Err(PartError::NotResponding) => issues.push(Issue::warning(
             subject,
             path,

@@ -1,5 +1,7 @@
 //! The organizer removes typed answers and strikes ballots, and a player finds a place.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use super::{organizer::Organizer, world::World};
@@ -260,4 +262,26 @@ async fn a_player_finds_a_place_and_its_page() {
             .1;
         assert!(page.contains(part), "{part}: {page}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
+async fn the_search_finds_an_answer_beyond_the_first_hundred_thousand() {
+    let organizer = create_contest("").await;
+    let world = &organizer.world;
+    for part in 0..20 {
+        let ballots = (0..5_000).map(|number| json!({ "band": format!("a{part}x{number}") }));
+        world.cast("band", &ballots.collect()).await;
+    }
+    world.cast("band", &json!([{ "band": "zucchini" }])).await;
+
+    let search = format!("{MANAGE}/texts?search=zucc");
+    let is_counted = async || match &get_json(world, "/standings?top=1").await["totals"] {
+        totals if totals["counted"] == 100_001 => Ok(()),
+        totals => Err(totals.to_string()),
+    };
+    testkit::until("all are counted", Duration::from_secs(120), is_counted)
+        .await
+        .expect("success");
+    organizer.wait_for(&search, r#"value="zucchini""#).await;
 }

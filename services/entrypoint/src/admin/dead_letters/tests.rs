@@ -32,7 +32,6 @@ fn a_batch_of_ballots_is_shown_as_json() {
         kind: ContestKind::Votes,
         revision: ContestRevision(7),
         words: vec![],
-        slot: 0,
         producer: Uuid::from_u128(2),
         number: 3,
         ballots: 1,

@@ -36,3 +36,19 @@ fn segments_larger_than_estimated_start_the_next_batch() {
     }
     assert_eq!(sizes, [(4, 4), (4, 4), (2, 2)]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_grows_while_ballots_arrive_until_it_is_large_or_old() {
+    let mut buffer = BatchBuffer::default();
+    let before = Instant::now();
+    tokio::time::advance(Duration::from_millis(1)).await;
+    let now = Instant::now();
+
+    buffer.add_ballots(1, MAX_GATHERED_BALLOTS - 1, |out| out.push(0));
+    assert!(buffer.is_next_growing(before, now));
+    assert!(!buffer.is_next_growing(now, now));
+    assert!(!buffer.is_next_growing(before, now + MAX_GATHER_TIME));
+
+    buffer.add_ballots(1, 1, |out| out.push(0));
+    assert!(!buffer.is_next_growing(before, now));
+}

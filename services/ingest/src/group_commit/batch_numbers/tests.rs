@@ -65,3 +65,22 @@ fn a_count_is_offered_until_it_is_stored_and_again_after_further_ballots() {
         "a beat needs no write"
     );
 }
+
+#[tokio::test]
+async fn the_ids_of_single_ballots_share_their_first_half_until_the_next_batch() {
+    let numbers = BatchNumbers::default();
+    let [one, other] = [(); 2].map(|()| numbers.generate_ballot_id());
+    assert_eq!(one.as_u64_pair().0, other.as_u64_pair().0);
+    assert_ne!(one, other);
+    assert_eq!(
+        (one.get_version_num(), one.get_variant()),
+        (7, uuid::Variant::RFC4122)
+    );
+
+    tokio::time::sleep(Duration::from_millis(2)).await;
+    numbers.number_next_batch(2);
+    assert_ne!(
+        numbers.generate_ballot_id().as_u64_pair().0,
+        one.as_u64_pair().0
+    );
+}

@@ -142,7 +142,7 @@ impl<'a> Visit<'a> {
         body_bytes: usize,
     ) -> bool {
         if !ingest.0.commit.backpressure.accepts_requests()
-            || ingest.0.contests.are_gate_reads_overdue()
+            || ingest.0.contests.may_have_missed_close(&self.contest)
         {
             return false;
         }

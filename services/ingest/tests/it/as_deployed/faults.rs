@@ -241,7 +241,7 @@ impl FaultSource<'_> {
 
     /// Returns a random key with counters of `bands`.
     fn choose_counter_key(&mut self) -> String {
-        format!("{{c:bands:{}}}", self.random.random_range(0..8))
+        "{counts:bands}".to_owned()
     }
 
     /// Sleeps for a random time, in milliseconds.

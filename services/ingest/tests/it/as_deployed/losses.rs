@@ -107,15 +107,7 @@ async fn every_accepted_ballot_counts_once_or_is_reported_as_lost_whatever_an_op
         .zip(1..)
         .filter(|(_, number)| only.is_none_or(|only| only == *number))
     {
-        let Some(platform) = Platform::start(
-            1,
-            Timing {
-                settle: 15,
-                gone: 20,
-            },
-        )
-        .await
-        else {
+        let Some(platform) = Platform::start(1, Timing { gone: 20 }).await else {
             return;
         };
         // With this queue, the broker confirms ballots that none of Marea's queues takes.
@@ -188,6 +180,19 @@ impl Clients {
         for contest in 0..self.records.len() {
             let standings = self.wait_until_final(contest).await?;
             let name = &platform.contests[contest].name;
+            let path = format!("{name}/standings");
+            for tally in &platform.tally_processes {
+                let shown = until("standings", SETTLE_TIMEOUT, || {
+                    platform.get_json(tally, &path)
+                })
+                .await?;
+                if shown != standings {
+                    return Err(format!(
+                        "final were {standings}, but a replica shows {shown}"
+                    ));
+                }
+            }
+
             let path = format!("{name}/audit");
             let audit = until("an audit", SETTLE_TIMEOUT, || {
                 platform.get_json(&platform.tally_processes[0], &path)

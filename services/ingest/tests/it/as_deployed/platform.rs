@@ -72,25 +72,15 @@ pub struct Outage {
 /// Timeouts of tally.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing {
-    /// Value of `settle_seconds`, longer than any pause or fail-over of the run.
-    pub settle: u64,
     /// Value of `gone_seconds`, longer than a consumer holds any delivery of the run.
     pub gone: u64,
 }
 
-impl Timing {
-    /// Returns `settle` and `gone` as values of settings.
-    fn to_settings(self) -> [String; 2] {
-        [self.settle, self.gone].map(|seconds| seconds.to_string())
-    }
-}
-
-/// Numbers of queues and slots of an ingest.
+/// Numbers of queues of an ingest.
 #[derive(Debug, Clone, Copy)]
 pub struct QueueNumbers {
     pub votes: usize,
     pub others: usize,
-    pub slots: u16,
 }
 
 impl Default for QueueNumbers {
@@ -98,7 +88,6 @@ impl Default for QueueNumbers {
         Self {
             votes: 4,
             others: 2,
-            slots: 8,
         }
     }
 }
@@ -106,6 +95,15 @@ impl Default for QueueNumbers {
 impl Platform {
     /// Starts everything. Returns `None`, with a message, if a server is not installed.
     pub async fn start(brokers: usize, timing: Timing) -> Option<Self> {
+        Self::start_with_redis(brokers, timing, RedisCluster::start()).await
+    }
+
+    /// Does the same with a Redis of the caller's choice.
+    pub async fn start_with_redis(
+        brokers: usize,
+        timing: Timing,
+        redis: impl Future<Output = Option<RedisCluster>>,
+    ) -> Option<Self> {
         bootstrap::install_tls();
         let embedded = std::env::var("TESTKIT_LOG").is_ok_and(|log| log == "embedded");
         let log = async {
@@ -117,8 +115,7 @@ impl Platform {
                     .map(|mongo| Log::Mongo(Box::new(mongo)))
             }
         };
-        let (rabbit, redis, log) =
-            tokio::join!(RabbitMq::start(brokers), RedisCluster::start(), log);
+        let (rabbit, redis, log) = tokio::join!(RabbitMq::start(brokers), redis, log);
         let (rabbit, redis, log) = (rabbit?, redis?, log?);
         let folder = tempfile::tempdir().unwrap();
         for name in ["contests", "records"] {
@@ -189,11 +186,8 @@ impl Platform {
 
     /// Starts `marea up`, which accepts and counts ballots in one process with an embedded log.
     fn start_marea(&self) -> Replica {
-        let [settle, gone] = self.timing.to_settings();
-        let own = [
-            ("MAREA_SETTLE_SECONDS", settle.as_str()),
-            ("MAREA_GONE_SECONDS", &gone),
-        ];
+        let gone = self.timing.gone.to_string();
+        let own = [("MAREA_GONE_SECONDS", gone.as_str())];
         self.start_accepting_service("marea", &["up"], QueueNumbers::default(), &own)
     }
 
@@ -206,25 +200,20 @@ impl Platform {
     ) -> Replica {
         let contests = self.folder.path().join("contests").display().to_string();
         let [votes, others] = [numbers.votes, numbers.others].map(|queues| queues.to_string());
-        let slots = numbers.slots.to_string();
         let shared = [
             ("MAREA_CONTESTS", contests.as_str()),
             ("MAREA_SAMPLES", "true"),
             ("MAREA_DRAW_KEY", DRAW_KEY),
             ("MAREA_VOTES_QUEUES", &votes),
             ("MAREA_OTHER_QUEUES", &others),
-            ("MAREA_SLOTS", &slots),
         ];
         self.start_service(name, arguments, &[&shared, own].concat())
     }
 
     fn start_tally(&self, mongo: &Mongo) -> Replica {
-        let [settle, gone] = self.timing.to_settings();
+        let gone = self.timing.gone.to_string();
         let mongo = mongo.url("marea");
-        let sweep = [
-            ("MAREA_SWEEP_SECONDS", "5"),
-            ("MAREA_SETTLE_SECONDS", settle.as_str()),
-        ];
+        let sweep = [("MAREA_SWEEP_SECONDS", "5")];
         let more = [
             ("MAREA_MONGO", mongo.as_str()),
             ("MAREA_GONE_SECONDS", &gone),

@@ -128,7 +128,6 @@ impl Clients {
             kind: definition.kind,
             revision: definition.revision(),
             words: vec![],
-            slot: 1,
             producer,
             number,
             ballots: BATCH_BALLOTS,

@@ -1,4 +1,4 @@
-//! Replaces ingest processes by ones with other numbers of queues and slots while ballots are cast.
+//! Replaces ingest processes by ones with other numbers of queues while ballots are cast.
 
 use std::{
     sync::{
@@ -27,33 +27,22 @@ const QUEUE_NUMBERS: [QueueNumbers; 3] = [
     QueueNumbers {
         votes: 7,
         others: 4,
-        slots: 12,
     },
     QueueNumbers {
         votes: 9,
         others: 1,
-        slots: 3,
     },
     QueueNumbers {
         votes: 2,
         others: 2,
-        slots: 5,
     },
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
-async fn every_ballot_counts_once_while_the_numbers_of_queues_and_slots_change() {
+async fn every_ballot_counts_once_while_the_numbers_of_queues_change() {
     let mut random = create_random();
-    let Some(platform) = Platform::start(
-        1,
-        Timing {
-            settle: 15,
-            gone: 20,
-        },
-    )
-    .await
-    else {
+    let Some(platform) = Platform::start(1, Timing { gone: 20 }).await else {
         return;
     };
     let clients = Clients::new(Arc::new(platform), 2..9);

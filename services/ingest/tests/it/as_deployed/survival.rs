@@ -9,11 +9,12 @@ use std::{
 };
 
 use rand::{SeedableRng as _, rngs::StdRng};
-use testkit::TIMED_OUT;
+use testkit::{RedisCluster, TIMED_OUT};
 use tokio::time::sleep;
 
 use super::{
     clients::Clients,
+    closes::Closes,
     codes, faults, jury, late_tallies,
     platform::{Platform, Timing, create_random, read_setting},
 };
@@ -31,20 +32,24 @@ const MIN_FAULTS: usize = 8;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "servers"]
 async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_killed_and_paused() {
+    Box::pin(cast_under_faults(RedisCluster::start())).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn each_ballot_counts_once_under_faults_while_the_clock_of_redis_is_ten_minutes_ahead() {
+    Box::pin(cast_under_faults(RedisCluster::start_with_clock_offset(
+        600,
+    )))
+    .await;
+}
+
+async fn cast_under_faults(redis: impl Future<Output = Option<RedisCluster>>) {
     let mut random = create_random();
     let minutes = read_setting("TESTKIT_MINUTES").map(|minutes| Duration::from_secs(60 * minutes));
     // Long runs use the timeouts of production, short ones only as much as their pauses need.
-    let timing = minutes.map_or(
-        Timing {
-            settle: 15,
-            gone: 20,
-        },
-        |_| Timing {
-            settle: 120,
-            gone: 75,
-        },
-    );
-    let Some(platform) = Platform::start(3, timing).await else {
+    let timing = minutes.map_or(Timing { gone: 20 }, |_| Timing { gone: 75 });
+    let Some(platform) = Platform::start_with_redis(3, timing, redis).await else {
         return;
     };
     let rate = read_setting("TESTKIT_RATE")
@@ -56,6 +61,8 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
     let platform = &clients.platform;
     let (casting_is_over, acknowledged) = (AtomicBool::new(false), AtomicBool::new(false));
     let (time_is_over, mut fault_random) = (AtomicBool::new(false), StdRng::from_rng(&mut random));
+    let closes = Closes::new(platform);
+    let mut close_random = StdRng::from_rng(&mut random);
 
     let time = async {
         sleep(minutes.unwrap_or(DEFAULT_DURATION)).await;
@@ -110,8 +117,10 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
     let [first, second] =
         [0, 1].map(|tally| clients.watch_results(&platform.tally_processes[tally], &acknowledged));
     let began = Instant::now();
-    let ((), fault_count, (codes, scores), first, second) =
-        tokio::join!(time, faults, casting, first, second);
+    let closing = Box::pin(closes.close_contests(&mut close_random, &time_is_over));
+    let watching = Box::pin(closes.watch_standings(&acknowledged));
+    let ((), fault_count, (codes, scores), first, second, ..) =
+        tokio::join!(time, faults, casting, first, second, closing, watching);
     let refusals = clients
         .refusals
         .each_ref()
@@ -126,6 +135,7 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
     Box::pin(late_tallies::check_tallies(platform)).await;
     Box::pin(codes::check_codes(platform, codes)).await;
     Box::pin(jury::check_scores(platform, &scores)).await;
+    Box::pin(closes.check_under_faults(&mut close_random)).await;
     println!("checked after {:?}", check_began.elapsed());
     // Last, because a time-out is repeated: all counts are right, but the time was too short to show much.
     let min_faults = minutes.map_or(MIN_FAULTS, |minutes| {

@@ -51,10 +51,10 @@ fn an_interrupted_cast_continues_with_the_same_ids() {
         ran.err
     );
     let ids: Vec<String> = fake.posted().iter().flat_map(|body| ids(body)).collect();
-    // The second thousand was sent twice, with the same ids.
+    // The 1,500 of the second request were sent twice, with the same ids.
     assert_eq!(
         (ids.len(), ids.iter().collect::<BTreeSet<_>>().len()),
-        (3500, 2500)
+        (4000, 2500)
     );
 }
 

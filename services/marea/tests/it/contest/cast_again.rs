@@ -275,7 +275,7 @@ fn a_complete_cast_is_sent_again_only_on_request_and_counts_once() {
 fn rows_of_an_interrupted_cast_count_once_even_if_the_file_was_corrected() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("bands.csv");
-    let rows: Vec<String> = (0..2_500)
+    let rows: Vec<String> = (0..3_500)
         .map(|n| format!("Luna {},a,1989,{}", n % 600, n % 5 + 1))
         .collect();
     let write = |rows: &[String]| {
@@ -304,7 +304,7 @@ fn rows_of_an_interrupted_cast_count_once_even_if_the_file_was_corrected() {
     );
     let ran = run(&fake, &["cast", &path, "--rows", "new"]);
     assert_eq!(
-        ran.out, "accepted 1500, rejected 0 (1000 were cast before)\n",
+        ran.out, "accepted 2500, rejected 0 (1000 were cast before)\n",
         "{}",
         ran.err
     );
@@ -317,9 +317,9 @@ fn rows_of_an_interrupted_cast_count_once_even_if_the_file_was_corrected() {
         .iter()
         .map(|b| (text(&b["id"]), text(&b["name"])))
         .collect();
-    // Each row counts once, however many of the second thousand the server had accepted. The replaced row was never
+    // Each row counts once, however many of the second request the server had accepted. The replaced row was never
     // sent.
-    assert_eq!((sent.len(), by_id.len()), (3_500, 2_500));
+    assert_eq!((sent.len(), by_id.len()), (5_500, 3_500));
     assert_eq!(by_id.values().filter(|name| *name == "Sol").count(), 1);
 }
 
@@ -387,7 +387,7 @@ fn an_interrupted_cast_of_new_rows_continues_with_them() {
             all.len(),
             all.iter().collect::<std::collections::BTreeSet<_>>().len()
         ),
-        (3_510, 2_510)
+        (4_010, 2_510)
     );
 }
 

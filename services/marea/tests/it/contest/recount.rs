@@ -234,3 +234,56 @@ fn a_hidden_field_that_was_dropped_does_not_return_as_a_visible_one() {
     );
     ok(apply(mail, "mail"));
 }
+
+#[test]
+fn a_cut_ranking_is_final_only_after_a_higher_limit_or_a_decision() {
+    let live = Live::start(&[]);
+    let apply = |rows: u32| {
+        let fields = "{player: {type: string}, score: {type: integer, min: 0, max: 99}}";
+        let tallies = format!("{{best: {{by: [player], best: score, max_keys: {rows}}}}}");
+        let file = format!(
+            "{{name: game, title: Game, kind: scores, fields: {fields}, tallies: {tallies}}}"
+        );
+        live.write("game.yaml", file);
+        ok(live.run("contest apply game.yaml"));
+    };
+    let wait_for = |field: &str| {
+        let parse = |out: &str| serde_json::from_str::<Value>(out).unwrap_or_default();
+        let ran = live.wait_for("contest standings game -o json", |ran| {
+            let standings = parse(&ran.out);
+            standings["totals"]["counted"] == 3 && standings[field] == true
+        });
+        parse(&ran.out)
+    };
+
+    apply(1);
+    live.write("game.csv", "player,score\nAna,1\nBo,2\nCy,3\n");
+    ok(live.run("cast game.csv"));
+    ok(live.run("contest close game"));
+    let cut = wait_for("settled");
+    assert!(cut["final"] == false && cut["cut"][0] == "best", "{cut}");
+    assert!(
+        live.run("contest standings game")
+            .err
+            .contains("raise `max_keys`")
+    );
+
+    assert!(
+        live.run("contest accept-loss game")
+            .err
+            .contains("rows beyond the limit in best")
+    );
+    ok(live.run("contest accept-loss game --yes"));
+    assert_eq!(wait_for("final")["tallies"]["best"]["others"], 2);
+    assert!(ok(live.run("contest accept-loss game")).contains("given up already"));
+
+    apply(3);
+    live.wait_for("contest standings game -o name", |ran| {
+        ran.out == "Cy\nBo\nAna\n"
+    });
+    let whole = wait_for("final");
+    assert!(
+        whole["warning"].is_null() && whole["tallies"]["best"]["others"].is_null(),
+        "{whole}"
+    );
+}

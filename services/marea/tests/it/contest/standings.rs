@@ -35,7 +35,7 @@ fn standings_are_a_table_with_bars() {
             .contains("  1 vote, 2 duplicate\n")
     );
     let fake = Fake::start(move |_, _| (200, standings.clone()));
-    let ran = run(&fake, &["contest", "standings", "bands"]);
+    let ran = run(&fake, &["contest", "standings", "bands", "--top", "2"]);
     assert_eq!(ran.code, 0, "{}", ran.err);
     assert!(
         ran.out

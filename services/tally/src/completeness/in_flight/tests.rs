@@ -14,7 +14,6 @@ fn message() -> Message {
         kind: ContestKind::Votes,
         revision: ContestRevision(1),
         words: vec![],
-        slot: 0,
         producer: Uuid::from_u128(2),
         number: 1,
         ballots: 0,

@@ -110,7 +110,8 @@ pub(super) fn parse_query(
 
     // With corrections, only the counters know the verdicts.
     if !definition.voters.corrections {
-        query.counted = verdict.map(|verdict| verdict != LogVerdict::OverLimit);
+        query.counted =
+            verdict.map(|verdict| !matches!(verdict, LogVerdict::OverLimit | LogVerdict::Late));
     }
     Ok(LogRequest {
         query,
@@ -147,7 +148,7 @@ fn parse_verdict(name: &str, value: &str) -> Result<LogVerdict, HttpError> {
     LogVerdict::parse(value).ok_or_else(|| {
         HttpError::invalid_parameter(
             name,
-            "expected counted, over_limit, replaced, struck, strike or restore",
+            "expected counted, over_limit, replaced, struck, late, strike or restore",
         )
     })
 }

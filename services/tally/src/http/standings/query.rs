@@ -5,7 +5,9 @@ use bootstrap::{HttpError, http::Query};
 use contests::{
     Definition, Round,
     definition::MAX_TEXT_LENGTH,
-    standings::{DEFAULT_NEIGHBORS, MAX_REQUESTED_ROWS, StandingsFilter, Surroundings},
+    standings::{
+        DEFAULT_NEIGHBORS, MAX_REQUESTED_ROWS, MAX_RETURNED_ROWS, StandingsFilter, Surroundings,
+    },
 };
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -23,7 +25,7 @@ pub struct StandingsQuery {
     /// Only this tally.
     #[param(value_type = Option<String>, nullable = false)]
     tally: Option<String>,
-    /// At most this number of rows of each tally.
+    /// At most this number of rows of each tally. Without it, at most 100,000.
     // `utoipa` accepts only a literal as `maximum`. It must equal `MAX_REQUESTED_ROWS`.
     #[param(value_type = Option<usize>, nullable = false, minimum = 1, maximum = 10_000)]
     top: Option<usize>,
@@ -124,7 +126,7 @@ impl StandingsQuery {
             let offset = self.offset.unwrap_or(0) as usize;
             return Ok(StandingsFilter {
                 tally: self.tally.as_deref(),
-                top: self.top,
+                top: Some(self.top.unwrap_or(MAX_RETURNED_ROWS)),
                 offset,
                 around: None,
             });

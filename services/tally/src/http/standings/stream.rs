@@ -34,8 +34,8 @@ const SLOW_CHECK_PAUSE: Duration = Duration::from_secs(1);
 /// Maximum number of parts that have a shared task. Each task encodes its part at every change, for all streams of that
 /// part. Streams of further parts check once per second on their own, like a client that polls.
 const MAX_SHARED_PARTS: usize = 256;
-/// Maximum size of the parts that are streamed from shared tasks, in bytes, as JSON and as events.
-const MAX_SHARED_BYTES: usize = 32 << 20;
+/// Maximum size of the parts that are streamed from shared tasks, in bytes.
+const MAX_SHARED_BYTES: usize = 16 << 20;
 
 /// Streamed parts. One task per part checks for changes, for all its streams.
 pub struct SharedStreams {
@@ -206,9 +206,9 @@ impl SharedStreams {
 
         let total: usize = streamed
             .values()
-            .map(|sender| count_bytes(&sender.borrow()))
+            .map(|sender| sender.borrow().event.len())
             .sum();
-        if streamed.len() >= MAX_SHARED_PARTS || total + count_bytes(&first) > MAX_SHARED_BYTES {
+        if streamed.len() >= MAX_SHARED_PARTS || total + first.event.len() > MAX_SHARED_BYTES {
             return None;
         }
 
@@ -274,10 +274,6 @@ impl SharedStreams {
 
         self.by_request.lock().remove(&request);
     }
-}
-
-fn count_bytes(body: &EncodedStandings) -> usize {
-    body.json.len() + body.event.len()
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
+use std::time::Duration;
+
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
 use super::*;
 
-const SETTLE_TIME: Duration = Duration::from_secs(120);
 const EVERY: Duration = Duration::from_secs(10);
 
 #[test]
@@ -19,22 +20,17 @@ fn used_rounds_are_swept_at_once_and_quiet_ones_in_turn_at_a_fixed_cost() {
                 used.insert(random.random_range(0..count).to_string(), now + EVERY / 2);
             }
             now += EVERY;
-            let due = schedule.take_due(&used, SETTLE_TIME, now);
+            let due = schedule.take_due(&used, now);
             assert!(
-                step < 280 || due.len() == QUIET_ROUNDS,
+                step < 200 || due.len() == QUIET_ROUNDS,
                 "{} rounds at step {step}",
                 due.len()
             );
             swept.extend(due.into_iter().map(|name| (name, now)));
 
             for (name, used) in &used {
-                let limit = if now - *used < 5 * SETTLE_TIME {
-                    SETTLE_TIME / 2
-                } else {
-                    Duration::from_mins(10)
-                };
                 assert!(
-                    swept[name] > *used && now - swept[name] < limit,
+                    swept[name] > *used && now - swept[name] < Duration::from_mins(10),
                     "round {name} at step {step}"
                 );
             }

@@ -1,5 +1,6 @@
 //! Rows of casts: sent, accepted, and found again in a changed file.
 
+use core::fmt::NumBuffer;
 use std::collections::HashMap;
 
 use cli_base::{CommandResult, failure::Failure};
@@ -322,5 +323,5 @@ fn read_origin(row: &Row<'_>) -> rusqlite::Result<BallotOrigin> {
 
 /// Returns the generated id of a ballot.
 pub fn ballot_id(prefix: &str, line: u64) -> String {
-    format!("{prefix}.{line}")
+    [prefix, ".", line.format_into(&mut NumBuffer::new())].concat()
 }

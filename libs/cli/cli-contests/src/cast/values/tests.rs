@@ -14,7 +14,9 @@ fn converted(ballot: Value) -> Result<Value, String> {
     let Value::Object(fields) = ballot else {
         panic!("an object")
     };
-    convert(Some(&contest()), fields).map(Value::Object)
+    ValueTypes::of(Some(&contest()))
+        .convert(fields)
+        .map(Value::Object)
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::{cell::OnceCell, collections::BTreeSet};
 
 use contests::{
     decimal::{self, MAX_DECIMALS},
-    definition::{DEFAULT_TEXT_LENGTH, MAX_TALLY_KEYS, MAX_TEXT_LENGTH, MAX_VALUES, Measure},
+    definition::{DEFAULT_TEXT_LENGTH, MAX_TEXT_LENGTH, MAX_VALUES, Measure},
     duration,
     spelling::{fold_accents, join_lines},
 };
@@ -19,6 +19,8 @@ use super::{
 };
 use crate::cast::notation::UnitSurvey;
 
+/// Number of different values that are kept of a column.
+const MAX_KEPT_VALUES: usize = 100_000;
 /// Characters of a value that a message shows.
 const MAX_SHOWN_LENGTH: usize = 40;
 /// Words in the names of columns with telephone numbers, in the languages of the voting pages.
@@ -180,7 +182,7 @@ impl ColumnSurvey {
 
     fn remember(&mut self, text: String) {
         self.longest = self.longest.max(text.chars().count());
-        if self.different.len() < MAX_TALLY_KEYS && text.len() <= MAX_TEXT_LENGTH * 4 {
+        if self.different.len() < MAX_KEPT_VALUES && text.len() <= MAX_TEXT_LENGTH * 4 {
             self.different.insert(text);
         }
     }
@@ -323,7 +325,7 @@ impl ColumnSurvey {
     /// Returns true if the values are choices of voters rather than times, names or comments, which seldom repeat.
     pub fn has_repeats(&self) -> bool {
         let different = self.different.len();
-        (1..MAX_TALLY_KEYS).contains(&different)
+        (1..MAX_KEPT_VALUES).contains(&different)
             && (self.has_lists || 4 * different as u64 <= 3 * self.filled)
     }
 

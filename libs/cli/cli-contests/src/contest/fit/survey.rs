@@ -9,7 +9,7 @@ use cli_base::{
     ui::escape_controls,
 };
 use contests::{
-    definition::{COMMON_FIELDS, MAX_FIELDS, MAX_TALLY_KEYS},
+    definition::{COMMON_FIELDS, MAX_FIELDS},
     spelling::{fold_typed, straighten_quotes},
 };
 use document::csv::normalize_name;
@@ -21,8 +21,8 @@ use crate::{
     options::FileFormat,
 };
 
-/// Number of rows whose cells are kept to compare rankings. Enough for any ranking with one row per ballot.
-pub const MAX_KEPT_ROWS: usize = 2 * MAX_TALLY_KEYS;
+/// Number of rows whose cells are kept to compare rankings.
+pub const MAX_KEPT_ROWS: usize = 200_000;
 /// Labels of the row that adds up a spreadsheet.
 const TOTAL_WORDS: [&str; 10] = [
     "average",

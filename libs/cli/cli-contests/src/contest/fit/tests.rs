@@ -378,7 +378,7 @@ fn every_key_of_the_file_gets_a_row() {
             .iter()
             .map(|tally| tally.max_keys)
             .collect::<Vec<_>>(),
-        [30_000]
+        [1_000_000]
     );
 }
 

@@ -4,40 +4,41 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Stores,
+    limits::limit_keys,
     model::{Model, TALLIES},
 };
 use crate::{
     FieldValue, LedgerEntry, Standings,
-    catch_up::{CountedBallot, Coverage, Supplement},
+    catch_up::{Addition, CountedBallot, Coverage, Supplement},
     corrections::{Corrections, LogVerdict},
     export::{ExportCheck, ExportedRow},
     gate::ContestState,
-    standings::{StandingsFilter, StandingsStatus},
+    standings::{Rankings, StandingsFilter, StandingsStatus},
     strike::name_ballot,
 };
 
 impl Stores {
     pub(super) fn assess_coverage(&self) -> Coverage {
-        Coverage::assess(
-            &self.definition,
-            &Vec::from_iter(&self.revisions),
-            &self.read_counts(),
-        )
+        let counts = self.read_counts();
+        let revisions = Vec::from_iter(&self.revisions);
+        let mut coverage = Coverage::assess(&self.definition, &revisions, &counts);
+        coverage.assess_cuts(&self.definition, &counts, false);
+        coverage
     }
 
+    /// Also checks that the index gives the same standings as a fresh one.
     fn rank(&self) -> Standings {
         let status = StandingsStatus::new(ContestState::Open);
-        let mut standings = Standings::rank(
-            &self.definition,
-            &self.read_counts(),
-            status,
-            StandingsFilter::default(),
-        );
+        let (counts, all) = (self.read_counts(), StandingsFilter::default());
+        let mut standings = Standings::rank(&self.definition, &counts, status, all);
+        let updated = Rankings::with_index(&self.definition, &counts, self.index.clone());
+        assert_eq!(updated.select(status, all), standings);
+
         self.assess_coverage().annotate(&mut standings);
         standings
     }
 
-    fn list_ballots(&self, position: usize) -> Vec<CountedBallot<'_>> {
+    pub(super) fn list_ballots(&self, position: usize) -> Vec<CountedBallot<'_>> {
         let own = self.log.iter().filter(|(own, _)| *own == position);
         own.map(|(_, ballot)| CountedBallot {
             tenant: "",
@@ -52,16 +53,17 @@ impl Stores {
         let supplements = self.list_supplements();
         let is_interrupted = supplements.len() >= limit;
         self.ledger.extend(supplements.into_iter().take(limit));
-        if !is_interrupted {
+        if !is_interrupted && self.recount(limit) {
             let notes = self.list_notes();
             self.ledger.extend(notes);
         }
     }
 
-    fn list_supplements(&self) -> Vec<LedgerEntry> {
+    fn list_supplements(&mut self) -> Vec<LedgerEntry> {
         let coverage = self.assess_coverage();
         let struck = self.read_counts().group_struck();
         let mut entries = Vec::new();
+        let mut keys = self.keys.clone();
 
         for (position, source) in self
             .ledger
@@ -77,6 +79,7 @@ impl Stores {
                 );
                 let ballots = self.list_ballots(position);
                 let mut entry = supplement.create_entry(source, &ballots);
+                limit_keys(&mut keys, supplement.definition(), &mut entry);
                 if let Some(struck) = struck.get(&source.batch) {
                     entry.add_rulings(supplement.trace_strikes(
                         source.batch,
@@ -89,6 +92,7 @@ impl Stores {
             }
         }
 
+        self.keys = keys;
         entries.retain(|entry| self.ledger.iter().all(|stored| stored.batch != entry.batch));
         entries
     }
@@ -103,6 +107,11 @@ impl Stores {
                 .unwrap();
             let source = &self.ledger[position];
             for (addition, struck) in additions {
+                if matches!(addition, Addition::Rows(..)) {
+                    notes
+                        .push(source.create_note(self.trace_recounts(position, addition, &struck)));
+                    continue;
+                }
                 let increments = match self
                     .ledger
                     .iter()

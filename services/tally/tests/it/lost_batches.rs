@@ -1,0 +1,150 @@
+//! Batches that are lost after they were logged, as in a backup that was made while they were being counted.
+
+use std::time::Duration;
+
+use ballots::LogQuery;
+use contests::LedgerEntry;
+use futures::future::join_all;
+use serde_json::{Value, json};
+
+use crate::{
+    harness::{Harness, Kind, LONG},
+    http::Served,
+    seals::store_count,
+};
+
+/// A contest that has counted `kept`, and whose organizer has accepted the loss of a batch of 300 ballots. Their buckets
+/// fill more than one read, and one is shared.
+struct AcceptedLoss {
+    served: Served,
+    ids: Vec<String>,
+    batch: tally::DeliveredBatch,
+    /// The entry that was not written.
+    entry: LedgerEntry,
+    audit: Value,
+}
+
+async fn lose_batch(kind: Kind) -> Option<AcceptedLoss> {
+    let served = Served::new(Harness::new(kind, "voters: {max_ballots: 1}\n").await?).await;
+    let harness = &served.harness;
+    count(harness, harness.batch(&[("kept", "x", None)])).await;
+
+    let own_ids = (0..250).map(|number| format!("id-{number}"));
+    let shared_ids = (0..50).map(|number| uuid::Uuid::from_u128(number + 1).to_string());
+    let ids = Vec::from_iter(shared_ids.chain(own_ids));
+    let (counter, lost) = (harness.new_counter(), [create_batch(harness, &ids)]);
+    let logged = testkit::until("an answer", LONG, || counter.log_ballots(&lost)).await;
+    let entry = logged.expect("success").remove(0).expect("an entry");
+    store_count(harness, 301, 2).await;
+
+    let accept = async || {
+        let request = served.http.put(served.path("/loss"));
+        let answer = request.json(&json!({"lost": 300})).send().await?;
+        answer.error_for_status()?.json().await
+    };
+    let audit = testkit::until("the loss is accepted", LONG, accept).await;
+
+    let [batch] = lost;
+    Some(AcceptedLoss {
+        audit: audit.expect("success"),
+        served,
+        ids,
+        batch,
+        entry,
+    })
+}
+
+fn create_batch(harness: &Harness, ids: &[String]) -> tally::DeliveredBatch {
+    let casts = Vec::from_iter(ids.iter().map(|id| (&**id, "x", None)));
+    harness.batch_with_header(&casts, |header| header.time -= Duration::from_secs(5))
+}
+
+async fn count(harness: &Harness, batch: tally::DeliveredBatch) {
+    let batches = [batch];
+    let try_counting = async || {
+        harness
+            .new_counter()
+            .count_batches(&batches)
+            .await
+            .remove(0)
+    };
+    testkit::until("it is counted", LONG, try_counting)
+        .await
+        .expect("success");
+}
+
+/// Returns for each logged ballot of this voter whether it is late, newest first.
+async fn list_lateness(harness: &Harness, voter: &str) -> Vec<bool> {
+    let query = LogQuery {
+        voter: Some(voter.to_owned()),
+        limit: 10,
+        ..LogQuery::default()
+    };
+    let ballots = &harness.stores.ballots;
+    let page = ballots.query_log(&harness.contest.name, &query).await;
+    Vec::from_iter(page.expect("an answer").rows.iter().map(|row| row.is_late))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
+async fn lost_ballots_count_when_they_are_sent_again_and_not_twice_if_their_batch_returns() {
+    let Some(loss) = lose_batch(Kind::Real).await else {
+        return;
+    };
+    let (harness, ids) = (&loss.served.harness, &loss.ids);
+
+    count(harness, create_batch(harness, &ids[..200])).await;
+    count(harness, harness.batch(&[("kept", "x", Some("other"))])).await;
+    count(harness, harness.batch(&[("other", "x", Some("kept"))])).await;
+    assert_eq!(harness.count_votes("x").await, 201);
+    assert_eq!(list_lateness(harness, &ids[0]).await, [false, true]);
+
+    join_all([(); 2].map(|()| count(harness, loss.batch.clone()))).await;
+    count(harness, loss.batch.clone()).await;
+    assert_eq!(harness.count_votes("x").await, 301);
+    harness.expect_agreement().await;
+
+    let audit = testkit::until("an audit", LONG, || {
+        harness.tally.audit(&harness.contest.name)
+    });
+    let audit = audit.await.expect("success");
+    assert_eq!((audit.lost, audit.late, audit.accepted), (0, 0, 503));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
+async fn a_batch_that_was_being_counted_while_its_ids_were_freed_gets_no_entry() {
+    let Some(loss) = lose_batch(Kind::Real).await else {
+        return;
+    };
+    let harness = &loss.served.harness;
+    assert_eq!(loss.audit["lost"], 300);
+    assert_eq!(loss.audit["loss_accepted"], true);
+    assert_eq!(list_lateness(harness, &loss.ids[0]).await, [true]);
+    harness.expect_agreement().await;
+
+    let (counter, entries) = (harness.new_counter(), [loss.entry]);
+    let finish = async || {
+        let stored = counter.write_entries(&entries).await?;
+        counter.update_counters(stored).await
+    };
+    testkit::until("an answer", LONG, finish)
+        .await
+        .expect("success");
+
+    count(harness, create_batch(harness, &loss.ids)).await;
+    assert_eq!(harness.count_votes("x").await, 301);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_embedded_log_has_the_whole_batch_and_so_loses_nothing() {
+    let loss = lose_batch(Kind::Embedded).await.expect("needs no server");
+    let harness = &loss.served.harness;
+    assert_eq!(loss.audit["lost"], 0);
+    assert_eq!(loss.audit["counted"], 301);
+
+    count(harness, loss.batch).await;
+    count(harness, create_batch(harness, &loss.ids)).await;
+    assert_eq!(harness.count_votes("x").await, 301);
+    harness.expect_agreement().await;
+}

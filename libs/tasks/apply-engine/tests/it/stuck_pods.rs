@@ -129,10 +129,20 @@ fn late_session(harness: &Harness, codes: &Arc<Mutex<Vec<u16>>>) -> Session {
             }
             let path = request.uri().path().to_owned();
             replace_pod(&client, &path).await;
-            client
-                .send(request)
+            // The controller may replace the new pod once more, and in between there is none.
+            let (head, body) = request.into_parts();
+            let body = body.collect_bytes().await?;
+            let probe = || async {
+                let request = Request::from_parts(head.clone(), body.clone().into());
+                match client.send(request).await {
+                    Ok(response) if response.status() == 404 => Err("there is no pod"),
+                    answer => Ok(answer),
+                }
+            };
+            let answer = testkit::until("a pod to delete", SOON, probe)
                 .await
-                .inspect(|response| codes.lock().push(response.status().as_u16()))
+                .unwrap();
+            answer.inspect(|response| codes.lock().push(response.status().as_u16()))
         }
     });
     let engine = Engine::new(Client::new(service, "default"), Limits::default());

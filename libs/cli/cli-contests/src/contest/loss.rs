@@ -1,6 +1,6 @@
 //! `contest accept-loss`, and what other commands say about lost ballots.
 
-use cli_base::{CommandResult, failure::Failure, ui::Ui};
+use cli_base::{CommandResult, failure::Failure, report, ui::Ui};
 use client::Client;
 use contests::{Audit, Standings, api::LossCommand};
 use document::amounts::{format_count, format_phrase};
@@ -32,6 +32,11 @@ pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -
         );
     }
     let loss = name_loss(&audit, &command.cut);
+    if !command.cut.is_empty() {
+        report!(
+            "warning: the ballots without a row may be for the winner, or be other spellings of the rows shown; a higher `max_keys` counts them"
+        );
+    }
     if audit.needs_decision() || !command.cut.is_empty() {
         match if options.yes {
             Some(true)

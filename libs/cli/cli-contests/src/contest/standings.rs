@@ -105,10 +105,13 @@ async fn explain_failure(
 ) -> Failure {
     let contest = &options.contest;
     if error.has_code("no-row") {
-        return Failure::failed(escape_controls(&format!(
-            "the ranking has no row `{}`",
-            options.key.join(" ")
-        )));
+        let key = escape_controls(&options.key.join(" ")).to_string();
+        let failure = Failure::failed(format!("the ranking has no row `{key}`"));
+        return if is_cut(client, options).await {
+            failure.hint("it has reached its limit of rows, so such ballots may be missing; raise `max_keys` to count them")
+        } else {
+            failure
+        };
     }
     if options.tally.is_some()
         && options.round.is_none()
@@ -120,6 +123,22 @@ async fn explain_failure(
         ));
     }
     contest_failure(client, contest, error).await
+}
+
+/// Returns true if the selected ranking is known to lack rows.
+async fn is_cut(client: &Client, options: &StandingsOptions) -> bool {
+    let round = options.round.map(|round| round.to_string());
+    let mut query = vec![("top", "1")];
+    query.extend(round.as_deref().map(|round| ("round", round)));
+    let Ok(standings) = client.standings(&options.contest, &query).await else {
+        return false;
+    };
+
+    let tally = options.tally.as_ref().unwrap_or(&standings.board);
+    standings
+        .tallies
+        .get(tally)
+        .is_some_and(|ranking| ranking.others.is_some())
 }
 
 /// Prints each event until the stream ends.

@@ -268,11 +268,13 @@ fn a_cut_ranking_is_final_only_after_a_higher_limit_or_a_decision() {
             .contains("raise `max_keys`")
     );
 
-    assert!(
-        live.run("contest accept-loss game")
-            .err
-            .contains("rows beyond the limit in best")
-    );
+    let missing = live.run("contest standings game --key Cy");
+    assert!(missing.err.contains("limit of rows"), "{}", missing.err);
+
+    let question = live.run("contest accept-loss game").err;
+    for part in ["rows beyond the limit in best", "may be for the winner"] {
+        assert!(question.contains(part), "{question}");
+    }
     ok(live.run("contest accept-loss game --yes"));
     assert_eq!(wait_for("final")["tallies"]["best"]["others"], 2);
     assert!(ok(live.run("contest accept-loss game")).contains("given up already"));

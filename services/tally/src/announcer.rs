@@ -6,6 +6,7 @@ use bootstrap::{
     CoreContext,
     notifications::{SubscribedTenants, publish_step},
 };
+use contests::{round::strip_round, seal::FinalResult};
 use jiff::{SignedDuration, Timestamp};
 use task_model::{
     Tenant, TenantName,
@@ -15,6 +16,7 @@ use task_records::ContestEnd;
 use tokio::sync::Notify;
 
 use crate::{
+    contest_close::ContestClose,
     definitions::DefinitionCache,
     round_state::{NotedEnd, RoundStates},
 };
@@ -49,24 +51,23 @@ impl EndAnnouncer {
     }
 
     /// Notes that the standings of a round are final.
-    pub(crate) fn note_end(&self, contest: &str, log_name: &str, end: ContestEnd) {
+    pub(crate) fn note_end(&self, log_name: &str, close: ContestClose, result: FinalResult) {
+        let end = ContestEnd {
+            closed: close.at,
+            batches: result.version,
+        };
         let state = self.rounds.open(log_name);
         let mut known = state.end.lock();
         if known.as_ref().is_none_or(|known| known.end != end) {
-            *known = Some(NotedEnd {
-                contest: contest.to_owned(),
-                end,
-                is_handled: false,
-            });
+            let is_handled = false;
+            *known = Some(NotedEnd { end, is_handled });
             self.has_news.notify_one();
         }
     }
 
     /// Returns true if the end of a round is noted, but not announced yet.
     pub(crate) fn is_pending(&self, log_name: &str) -> bool {
-        self.rounds
-            .find(log_name)
-            .is_some_and(|state| state.has_pending_end())
+        self.rounds.open(log_name).has_pending_end()
     }
 
     /// Announces the noted ends. Never returns.
@@ -76,15 +77,12 @@ impl EndAnnouncer {
 
             let mut has_failed = false;
             for (log_name, state) in self.rounds.list() {
-                let Some(NotedEnd {
-                    contest,
-                    end,
-                    is_handled: false,
-                }) = state.end.lock().clone()
-                else {
+                let noted = state.end.lock().filter(|noted| !noted.is_handled);
+                let Some(NotedEnd { end, .. }) = noted else {
                     continue;
                 };
-                if let Err(error) = self.announce_end(&contest, &log_name, end).await {
+                let contest = strip_round(&log_name);
+                if let Err(error) = self.announce_end(contest, &log_name, end).await {
                     tracing::warn!(%error, contest, "end of a contest not announced; trying again");
                     has_failed = true;
                 } else if let Some(noted) = &mut *state.end.lock() {
@@ -102,7 +100,7 @@ impl EndAnnouncer {
     /// Skips earlier rounds, because clearing the votes of an open contest also makes one final.
     async fn announce_end(
         &self,
-        contest: &String,
+        contest: &str,
         log_name: &str,
         end: ContestEnd,
     ) -> anyhow::Result<()> {
@@ -122,7 +120,7 @@ impl EndAnnouncer {
 
     async fn notify_owners(
         &self,
-        contest: &String,
+        contest: &str,
         log_name: &str,
         end: ContestEnd,
     ) -> anyhow::Result<()> {
@@ -143,17 +141,13 @@ impl EndAnnouncer {
             };
             for tenant in tenants {
                 let data = EventData {
-                    name: contest.clone(),
+                    name: contest.to_owned(),
                     ..EventData::default()
                 };
                 let cause = format!("{log_name}/{}", end.batches);
                 let event = Event::new(EventType::ContestEnded, tenant, &cause, time, data);
-                publish_step(
-                    &*self.context.bus,
-                    &NotificationStep::Distribute { event },
-                    None,
-                )
-                .await?;
+                let step = NotificationStep::Distribute { event };
+                publish_step(&*self.context.bus, &step, None).await?;
             }
         }
 
@@ -164,14 +158,9 @@ impl EndAnnouncer {
     }
 
     /// Returns the organizer's tenant, or for a contest from a file those of administrators, if they have receivers.
-    async fn find_subscribed_owners(&self, name: &String) -> Result<Vec<TenantName>, blobs::Error> {
-        let owners = match self
-            .definitions
-            .read_owners(&[name])
-            .await?
-            .by_name
-            .get(name)
-        {
+    async fn find_subscribed_owners(&self, name: &str) -> Result<Vec<TenantName>, blobs::Error> {
+        let catalog = self.definitions.read_owners(&[name]).await?;
+        let owners = match catalog.by_name.get(name) {
             Some(organized) if organized.is_orphaned => vec![],
             Some(organized) => vec![organized.tenant.clone()],
             None => vec![Tenant::local().name, bootstrap::name_platform_tenant()],

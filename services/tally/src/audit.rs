@@ -15,10 +15,9 @@ use std::{
 };
 
 use ballots::BallotStore;
-use contest_records::{AcceptedBallots, AcceptedListing, ContestRecords};
+use contest_records::{AcceptedBallots, AcceptedListing};
 use contests::{Audit, audit::AuditContext, round::strip_round, seal::FinalResult};
 use jiff::Timestamp;
-use tokio_util::task::TaskTracker;
 
 use self::counts::{compare_counts, list_unstored_counts};
 use crate::{
@@ -45,13 +44,11 @@ const FIRST_AUDIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Audits contests.
 pub struct Auditor {
-    ballots: Arc<dyn BallotStore>,
-    records: ContestRecords,
-    definitions: Arc<DefinitionCache>,
-    seals: Arc<Seals>,
-    prover: CompletenessProver,
-    rounds: Arc<RoundStates>,
-    tasks: TaskTracker,
+    pub(crate) ballots: Arc<dyn BallotStore>,
+    pub(crate) definitions: Arc<DefinitionCache>,
+    pub(crate) seals: Arc<Seals>,
+    pub(crate) prover: CompletenessProver,
+    pub(crate) rounds: Arc<RoundStates>,
 }
 
 /// Evidence that no accepted ballot is on its way to the ledger.
@@ -73,41 +70,14 @@ pub(crate) enum AuditReuse {
 }
 
 impl Auditor {
-    pub(crate) fn new(
-        ballots: &Arc<dyn BallotStore>,
-        records: ContestRecords,
-        definitions: &Arc<DefinitionCache>,
-        seals: &Arc<Seals>,
-        prover: CompletenessProver,
-        rounds: &Arc<RoundStates>,
-    ) -> Self {
-        Self {
-            ballots: ballots.clone(),
-            records,
-            definitions: definitions.clone(),
-            seals: seals.clone(),
-            prover,
-            rounds: rounds.clone(),
-            tasks: TaskTracker::new(),
-        }
-    }
-
     /// Audits a contest's current state.
-    pub(crate) async fn audit(&self, contest: &str) -> Result<Audit, StoreError> {
-        Ok(self.audit_since(contest, None).await?.audit.clone())
-    }
-
-    /// Audits a contest's current state, or reuses an audit that was asked for at `asked` or later.
-    pub(crate) async fn audit_since(
-        &self,
-        contest: &str,
-        asked: Option<Instant>,
-    ) -> Result<Arc<TimedAudit>, StoreError> {
-        self.update_audit(contest, asked, None, AuditReuse::Never)
+    pub(crate) async fn audit(&self, contest: &str) -> Result<Arc<TimedAudit>, StoreError> {
+        self.update_audit(contest, None, None, AuditReuse::Never)
             .await
     }
 
-    /// Like [`Self::audit_since`], but may confirm the last audit. A `listing` from after `asked` saves a request.
+    /// Like [`Self::audit`], but reuses an audit that was asked for at `asked` or later, and may confirm an earlier one. A
+    /// `listing` from after `asked` saves a request.
     pub(crate) async fn update_audit(
         &self,
         contest: &str,
@@ -118,11 +88,9 @@ impl Auditor {
         let earliest = asked.unwrap_or_else(Instant::now);
         let audits = self.contest_audits(contest);
         let mut accepted = audits.accepted.lock().await;
-        if let Some(latest) = audits
-            .latest
-            .borrow()
-            .as_ref()
-            .filter(|latest| latest.asked >= earliest)
+        let earlier = audits.find_latest();
+        if let Some(latest) = &earlier
+            && latest.asked >= earliest
         {
             return Ok(latest.clone());
         }
@@ -131,19 +99,12 @@ impl Auditor {
             .run_audit(contest, asked, listing, reuse, &mut accepted)
             .await;
         let is_settled = audited.as_ref().is_ok_and(|audited| audited.audit.settled);
-        metrics::gauge!("tally_settled", "contest" => contest.to_owned()).set(if is_settled {
-            1.0
-        } else {
-            0.0
-        });
+        metrics::gauge!("tally_settled", "contest" => contest.to_owned()).set(u8::from(is_settled));
 
         let audited = Arc::new(audited?);
-        let earlier = audits.latest.send_replace(Some(audited.clone()));
-        report_loss(
-            contest,
-            &audited.audit,
-            earlier.map_or(0, |earlier| earlier.audit.count_unaccepted_loss()),
-        );
+        let earlier_loss = earlier.map_or(0, |earlier| earlier.audit.count_unaccepted_loss());
+        report_loss(contest, &audited.audit, earlier_loss);
+        audits.latest.send_replace(Some(audited.clone()));
         Ok(audited)
     }
 
@@ -155,14 +116,10 @@ impl Auditor {
         reuse: AuditReuse,
         accepted: &mut AcceptedBallots,
     ) -> Result<TimedAudit, StoreError> {
-        let began = Instant::now();
+        let (began, records) = (Instant::now(), &self.definitions.records);
         match listing {
-            Some(listing) => {
-                self.records
-                    .follow_listed(contest, listing, accepted)
-                    .await?
-            }
-            None => self.records.follow_accepted(contest, accepted).await?,
+            Some(listing) => records.follow_listed(contest, listing, accepted).await?,
+            None => records.follow_accepted(contest, accepted).await?,
         }
 
         if let Some(last) = self.find_latest_audit(contest)
@@ -178,23 +135,17 @@ impl Auditor {
 
         let counted = Instant::now();
         let result = self.find_result(contest).await;
-        let is_final = result.is_some();
-        let evidence = if is_final {
-            Evidence::Final
-        } else {
-            self.prove(contest, asked.unwrap_or(counted)).await
+        let evidence = match result {
+            Some(_) => Evidence::Final,
+            None => self.prove(contest, asked.unwrap_or(counted)).await,
         };
-        let mut audited = self
-            .audit_ledger(contest, evidence, is_final, accepted)
-            .await?;
+        let mut audited = self.audit_ledger(contest, evidence, accepted).await?;
 
-        let is_fresh = asked.is_none() && !is_final;
+        let is_fresh = asked.is_none() && result.is_none();
         if audited.is_proven && !is_fresh && audited.audit.count_unaccepted_loss() > 0 {
             // The counts may include ballots that were accepted after this evidence.
             let evidence = self.prove(contest, counted).await;
-            audited = self
-                .audit_ledger(contest, evidence, is_final, accepted)
-                .await?;
+            audited = self.audit_ledger(contest, evidence, accepted).await?;
         }
 
         // A loss that the result names was accepted after this audit read the records.
@@ -211,14 +162,11 @@ impl Auditor {
             && audited.audit.lost < accepted.accepted_loss
         {
             // Ballots have come back. The consent must not cover a later loss of the same size.
-            self.records.accept_loss(contest, 0).await?;
+            records.accept_loss(contest, 0).await?;
         }
 
-        Ok(TimedAudit {
-            asked: asked.unwrap_or(began),
-            began,
-            ..audited
-        })
+        (audited.asked, audited.began) = (asked.unwrap_or(began), began);
+        Ok(audited)
     }
 
     async fn can_reuse(
@@ -249,10 +197,10 @@ impl Auditor {
         &self,
         contest: &str,
         evidence: Evidence,
-        is_final: bool,
         accepted: &AcceptedBallots,
     ) -> Result<TimedAudit, StoreError> {
-        let audits = self.contest_audits(contest);
+        let earlier = self.find_latest_audit(contest);
+        let is_final = matches!(evidence, Evidence::Final);
         let began = Instant::now();
         let now = Timestamp::now();
         let replacements = self.ballots.count_replacements();
@@ -269,19 +217,11 @@ impl Auditor {
             complete: is_proven,
             is_final,
             counts: &compare_counts(&*self.ballots, contest, &counts, &ledger).await?,
-            earlier_loss: audits
-                .latest
-                .borrow()
-                .as_ref()
-                .map_or(0, |latest| latest.audit.lost),
+            earlier_loss: earlier.map_or(0, |earlier| earlier.audit.lost),
             accepted_loss: accepted.accepted_loss,
         };
-        let audit = Audit::from_summaries(
-            strip_round(contest),
-            &ledger.producers,
-            ledger.totals,
-            context,
-        );
+        let name = strip_round(contest);
+        let audit = Audit::from_summaries(name, &ledger.producers, ledger.totals, context);
 
         let unstored_counts = list_unstored_counts(&counts, &ledger, now);
         let ended = Instant::now();
@@ -324,16 +264,16 @@ impl Auditor {
 
     /// Returns a contest's last audit, however old.
     pub(crate) fn find_latest_audit(&self, contest: &str) -> Option<Arc<TimedAudit>> {
-        self.contest_audits(contest).latest.borrow().clone()
+        self.contest_audits(contest).find_latest()
     }
 
     /// Forgets the settled audits, because the ledger is another one.
     pub(crate) fn forget_settled_audits(&self) {
         let states = self.rounds.list();
         for audits in states.values().filter_map(|state| state.audits.get()) {
-            audits.latest.send_modify(|latest| {
-                *latest = latest.take().filter(|latest| !latest.audit.settled)
-            });
+            audits
+                .latest
+                .send_modify(|last| drop(last.take_if(|last| last.audit.settled)));
         }
     }
 
@@ -355,19 +295,11 @@ impl Auditor {
         let audits = self.contest_audits(contest);
         let is_busy = audits.pace.lock().observe(batches, Instant::now());
 
-        let is_calm = !closing
-            && audits
-                .latest
-                .borrow()
-                .as_ref()
-                .is_some_and(|latest| latest.is_calm(batches, is_busy));
-        if !is_calm {
-            let reuse = if closing {
-                AuditReuse::Never
-            } else {
-                AuditReuse::IfSameLedger
-            };
-            self.start_audit_if_due(contest, &audits, reuse);
+        let last = audits.find_latest();
+        if closing {
+            self.start_audit_if_due(contest, &audits, AuditReuse::Never);
+        } else if last.is_none_or(|last| !last.is_calm(batches, is_busy)) {
+            self.start_audit_if_due(contest, &audits, AuditReuse::IfSameLedger);
         }
 
         let mut latest = audits.latest.subscribe();
@@ -388,19 +320,14 @@ impl Auditor {
         audits: &Arc<ContestAudits>,
         reuse: AuditReuse,
     ) {
-        let is_due = audits
-            .next_due
-            .lock()
-            .is_none_or(|due| Instant::now() >= due);
+        let is_due = *audits.next_due.lock() <= Some(Instant::now());
         if !is_due || audits.is_refreshing.swap(true, Ordering::Relaxed) {
             return;
         }
 
-        let auditor = self.clone();
-        let contest = contest.to_owned();
-        let audits = audits.clone();
+        let (auditor, contest, audits) = (self.clone(), contest.to_owned(), audits.clone());
         // Not awaited at shutdown, because it only reads.
-        self.tasks.spawn(async move {
+        tokio::spawn(async move {
             let began = Instant::now();
             if let Err(error) = auditor.update_audit(&contest, None, None, reuse).await {
                 tracing::warn!(%error, contest, "audit failed; standings are shown as not settled");

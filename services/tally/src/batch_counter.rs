@@ -1,7 +1,7 @@
 //! Counts several batches together: logs their ballots, writes their ledger entries and updates the counters. After a
 //! crash at any point, any process may repeat any step.
 //!
-//! If a step fails with a [`RoundError`], all batches are counted again later. If it succeeds, it returns a result per
+//! If a step fails with a [`StoreError`], all batches are counted again later. If it succeeds, it returns a result per
 //! batch, because a [`CountError`] concerns only one.
 
 mod checked_batch;
@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use ballots::{IncomingBatch, LedgerContest, StoredEntry};
+use ballots::StoredEntry;
 use bytes::Bytes;
 use contests::{
     BallotVerdict, Batch, LedgerEntry, catch_up::SupplementNumbers, round::strip_round,
@@ -22,7 +22,7 @@ use contests::{
 };
 use futures::future::try_join_all;
 use jiff::Timestamp;
-use messaging::{Bus, PublishError, topology::QueueSet};
+use messaging::{Bus, topology::QueueSet};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -60,21 +60,13 @@ pub enum CountError {
     Deleted,
 }
 
-/// A server did not answer, so all batches of the round are tried again.
-#[derive(Debug, thiserror::Error)]
-pub enum RoundError {
-    /// The log.
-    #[error(transparent)]
-    Ballots(#[from] ballots::Error),
-    /// The records, which have the definitions of contests.
-    #[error(transparent)]
-    Records(#[from] blobs::Error),
-    /// The broker.
-    #[error(transparent)]
-    Broker(#[from] PublishError),
-    /// The ledger or the counters.
-    #[error(transparent)]
-    Stores(#[from] StoreError),
+impl From<StoreError> for CountError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Unreadable(reason) => Self::UnreadableContest(reason),
+            _ => Self::Retry(error.to_string()),
+        }
+    }
 }
 
 /// Ledger entry of a batch whose ballots were logged, or the reason why there is none.
@@ -91,7 +83,7 @@ pub struct BatchCounter {
     pub(crate) ledger_contests: Arc<LedgerContestCache>,
     pub(crate) key_limits: Arc<KeyLimits>,
     pub(crate) counter_cache: Arc<CounterCache>,
-    pub(crate) eraser: RoundEraser,
+    pub(crate) eraser: Arc<RoundEraser>,
     pub(crate) rounds: Arc<RoundStates>,
 }
 
@@ -107,28 +99,26 @@ impl BatchCounter {
     async fn run_steps(
         &self,
         delivered: &[DeliveredBatch],
-    ) -> Result<Vec<Result<(), CountError>>, RoundError> {
+    ) -> Result<Vec<Result<(), CountError>>, StoreError> {
         let replacements = self.stores.ballots.count_replacements();
         let delivered = &self.renew_given_up(delivered.to_vec()).await?;
         let logged = self.log_ballots(delivered).await?;
         let entries: Vec<LedgerEntry> = logged.iter().flatten().cloned().collect();
 
         let stored = self.write_entries(&entries).await?;
+        // The ballots may have gone into the earlier database, or the log may disagree with the ledger, because the batch was
+        // given up or sealed out meanwhile. The next attempt mends both.
+        let disagrees = |(own, stored): (&LedgerEntry, &StoredEntry)| {
+            stored.entry.is_given_up()
+                || (own.ballots > 0 && own.is_late() != stored.entry.is_late())
+        };
         if self.stores.ballots.count_replacements() != replacements {
-            // The ballots may have gone into the earlier database. The next attempt logs them again.
             return Err(ballots::Error("the database was replaced during a write".into()).into());
         }
-        if stored.iter().any(|stored| stored.entry.is_given_up()) {
-            let reason = "a batch was given up while it was being counted";
-            return Err(StoreError::Interrupted(reason.to_owned()).into());
-        }
-        let disagrees = |(own, stored): (&LedgerEntry, &StoredEntry)| {
-            own.ballots > 0 && own.is_late() != stored.entry.is_late()
-        };
         if entries.iter().zip(&stored).any(disagrees) {
-            // The next attempt makes the log agree with the ledger.
-            let reason = "two copies of a batch have raced with the seal of its round";
-            return Err(StoreError::Interrupted(reason.to_owned()).into());
+            return Err(StoreError::interrupted(
+                "a batch has raced with a seal or a loss",
+            ));
         }
 
         self.update_counters(stored).await?;
@@ -139,9 +129,9 @@ impl BatchCounter {
 
         let headers = delivered
             .iter()
-            .filter_map(|source| Batch::decode_header(&source.body).ok());
+            .flat_map(|one| Batch::decode_header(&one.body));
         for contest in BTreeSet::from_iter(headers.map(|header| header.contest)) {
-            self.erase_if_deleted(contest).await?;
+            self.erase_if_deleted(&contest).await?;
         }
         Ok(logged.into_iter().map(|entry| entry.map(drop)).collect())
     }
@@ -168,33 +158,27 @@ impl BatchCounter {
         }
 
         self.update_counters(stored).await?;
-        if self.erase_if_deleted(contest).await? {
-            return Err(StoreError::Interrupted(CountError::Deleted.to_string()));
+        if self.erase_if_deleted(&contest).await? {
+            return Err(StoreError::interrupted(CountError::Deleted));
         }
         Ok(new as u64)
     }
 
     /// Removes what this call, or an earlier attempt, has written for a round that is deleted by now. Returns true then.
-    async fn erase_if_deleted(&self, name: String) -> Result<bool, StoreError> {
-        if !self.definitions.catalog.is_deleted(&name) {
-            return Ok(false);
+    async fn erase_if_deleted(&self, contest: &str) -> Result<bool, StoreError> {
+        let is_deleted = self.definitions.catalog.is_deleted(contest);
+        if is_deleted {
+            let set = self.ledger_contests.expect_counters(contest).await?;
+            self.eraser.erase_if_deleted(&set).await?;
         }
-        let generation = self
-            .ledger_contests
-            .expect_counters(&name)
-            .await?
-            .generation;
-        self.eraser
-            .erase_if_deleted(&LedgerContest { name, generation })
-            .await?;
-        Ok(true)
+        Ok(is_deleted)
     }
 
     /// Logs the ballots and publishes invalid ones to the dead letters. Returns the ledger entries to write.
     pub async fn log_ballots(
         &self,
         delivered: &[DeliveredBatch],
-    ) -> Result<Vec<EntryResult>, RoundError> {
+    ) -> Result<Vec<EntryResult>, StoreError> {
         let catalog = &self.definitions.catalog;
         catalog.log.read_once().await?;
 
@@ -203,9 +187,7 @@ impl BatchCounter {
             checked.push(match Batch::decode(&source.body) {
                 Ok(batch) if catalog.is_deleted(&batch.header.contest) => Err(CountError::Deleted),
                 Ok(batch) => match self.check_batch(source, batch).await {
-                    Err(RoundError::Records(unreadable @ blobs::Error::Corrupt { .. })) => {
-                        Err(CountError::UnreadableContest(unreadable.to_string()))
-                    }
+                    Err(unreadable @ StoreError::Unreadable(_)) => Err(unreadable.into()),
                     checked => checked?.ok_or(CountError::Deleted),
                 },
                 Err(malformed) => Err(CountError::Fail(malformed.to_string())),
@@ -216,112 +198,73 @@ impl BatchCounter {
             batch.is_late = self.seals.is_late(&batch.batch).await?;
         }
 
-        let verdicts = self.log_valid_ballots(&checked).await?;
+        let valid = checked.iter().flatten();
+        let incoming = Vec::from_iter(valid.clone().filter_map(CheckedBatch::to_incoming));
+        let mut verdicts = Vec::new();
+        if !incoming.is_empty() {
+            verdicts = self.stores.ballots.log_batches(&incoming).await?;
+        }
+
         // Only after the log has answered, because a failed round is repeated and would publish them each time.
-        try_join_all(
-            checked
-                .iter()
-                .flatten()
-                .map(|batch| self.publish_dead_ballots(batch)),
-        )
-        .await?;
-        self.create_entries(checked, verdicts).await
-    }
-
-    /// Logs the valid ballots. Returns the verdicts of each batch that has a definition; the others have no valid
-    /// ballot.
-    async fn log_valid_ballots(
-        &self,
-        batches: &[Result<CheckedBatch<'_>, CountError>],
-    ) -> Result<Vec<Vec<BallotVerdict>>, RoundError> {
-        let mut incoming = Vec::with_capacity(batches.len());
-        for CheckedBatch {
-            source,
-            batch,
-            definition,
-            dead,
-            is_late,
-            ..
-        } in batches.iter().flatten()
-        {
-            if let Some(definition) = definition {
-                incoming.push(IncomingBatch {
-                    batch,
-                    body: source.body.clone(),
-                    dead,
-                    definition,
-                    is_late: *is_late,
-                });
-            }
-        }
-
-        if incoming.is_empty() {
-            return Ok(vec![]);
-        }
-        Ok(self.stores.ballots.log_batches(&incoming).await?)
+        try_join_all(valid.map(|batch| self.publish_dead_ballots(batch))).await?;
+        self.create_entries(&checked, verdicts).await
     }
 
     /// Creates the ledger entry of each batch. `verdicts` has one item per batch with a definition.
     async fn create_entries(
         &self,
-        batches: Vec<Result<CheckedBatch<'_>, CountError>>,
+        batches: &[Result<CheckedBatch<'_>, CountError>],
         verdicts: Vec<Vec<BallotVerdict>>,
-    ) -> Result<Vec<EntryResult>, RoundError> {
+    ) -> Result<Vec<EntryResult>, StoreError> {
         let mut verdicts = verdicts.into_iter();
         let mut entries = Vec::with_capacity(batches.len());
         // Rulings with the positions of their entries.
         let mut ruled = Vec::new();
 
         for checked in batches {
-            let position = entries.len();
-            entries.push(match checked {
-                Err(malformed) => Err(malformed),
-                Ok(CheckedBatch {
-                    batch,
-                    definition: None,
-                    is_late: true,
-                    ..
-                }) => Ok(LedgerEntry::late(&batch)),
-                Ok(CheckedBatch {
-                    batch,
-                    definition: None,
-                    ..
-                }) => Ok(LedgerEntry::all_dead(&batch)),
-                Ok(CheckedBatch {
-                    batch,
-                    definition: Some(definition),
-                    is_late,
-                    ..
-                }) => {
-                    let verdicts = verdicts.next().unwrap_or_default();
-                    // The log decides, because an earlier attempt may have logged the batch.
-                    let logged = verdicts
-                        .iter()
-                        .find(|verdict| **verdict != BallotVerdict::Dead);
-                    let is_late = logged.map_or(is_late, |verdict| *verdict == BallotVerdict::Late);
-                    match LedgerEntry::from_verdicts(&definition, &batch, &verdicts) {
-                        Ok(_) if is_late => Ok(LedgerEntry::late(&batch)),
-                        Ok(mut entry) => {
-                            self.key_limits.limit_keys(&definition, &mut entry).await?;
-                            let rulings = BatchRuling::list(&batch, &verdicts);
-                            if !rulings.is_empty() && !definition.voters.corrections {
-                                ruled.push((position, entry.clone(), rulings));
-                            }
-                            Ok(entry)
-                        }
-                        Err(mismatch) => Err(CountError::Fail(mismatch.to_string())),
-                    }
+            let checked @ CheckedBatch { batch, .. } = match checked {
+                Ok(checked) => checked,
+                Err(error) => {
+                    entries.push(Err(error.clone()));
+                    continue;
                 }
-            });
+            };
+            let Some(definition) = &checked.definition else {
+                let create = if checked.is_late {
+                    LedgerEntry::late
+                } else {
+                    LedgerEntry::all_dead
+                };
+                entries.push(Ok(create(batch)));
+                continue;
+            };
+
+            // The log decides, because an earlier attempt may have logged the batch.
+            let verdicts = verdicts.next().unwrap_or_default();
+            let logged = verdicts.iter().find(|one| **one != BallotVerdict::Dead);
+            let is_late = logged.map_or(checked.is_late, |verdict| *verdict == BallotVerdict::Late);
+
+            let entry = match LedgerEntry::from_verdicts(definition, batch, &verdicts) {
+                Ok(_) if is_late => Ok(LedgerEntry::late(batch)),
+                Ok(mut entry) => {
+                    self.key_limits.limit_keys(definition, &mut entry).await?;
+                    let rulings = BatchRuling::list(batch, &verdicts);
+                    if !rulings.is_empty() && !definition.voters.corrections {
+                        ruled.push((entries.len(), entry.clone(), rulings));
+                    }
+                    Ok(entry)
+                }
+                Err(mismatch) => Err(CountError::Fail(mismatch.to_string())),
+            };
+            entries.push(entry);
         }
 
-        // Last, because a ruling may concern a ballot of any other batch.
+        // Last, because a ruling may concern a ballot of any other batch. A failure concerns only its own.
         let began = Instant::now();
         for (position, entry, rulings) in ruled {
-            entries[position] =
-                Box::pin(self.complete_entry(entry, &rulings, &entries, began)).await;
+            let completed = Box::pin(self.apply_rulings(entry, &rulings, &entries, began)).await;
+            entries[position] = completed.map_err(CountError::from);
         }
-
         Ok(entries)
     }
 
@@ -349,16 +292,13 @@ impl BatchCounter {
     pub async fn update_counters(&self, stored: Vec<StoredEntry>) -> Result<(), StoreError> {
         let mut by_contest = BTreeMap::<String, Vec<LedgerEntry>>::new();
         for StoredEntry { entry, .. } in stored {
-            by_contest
-                .entry(entry.contest.clone())
-                .or_default()
-                .push(entry);
+            let contest = entry.contest.clone();
+            by_contest.entry(contest).or_default().push(entry);
         }
 
-        let rounds = by_contest
-            .iter()
-            .map(|(contest, entries)| self.update_round(contest, entries));
-        try_join_all(rounds).await.map(drop)
+        let rounds = by_contest.iter();
+        try_join_all(rounds.map(|(contest, entries)| self.update_round(contest, entries))).await?;
+        Ok(())
     }
 
     async fn update_round(&self, contest: &str, entries: &[LedgerEntry]) -> Result<(), StoreError> {
@@ -366,7 +306,7 @@ impl BatchCounter {
         let is_new = self.stores.counters.apply_entries(&set, entries).await?;
 
         for (entry, is_new) in entries.iter().zip(is_new) {
-            if is_new {
+            if is_new && !entry.is_supplement() {
                 record_lag(entry);
             }
         }
@@ -387,12 +327,10 @@ pub fn record_finished(counted: u64, others: u64) {
 }
 
 fn record_verdicts(entry: &LedgerEntry) {
+    let equal = entry.duplicate.saturating_sub(entry.conflicting);
     let ballots_by_outcome = [
         ("counted", entry.counted),
-        (
-            "duplicate",
-            entry.duplicate.saturating_sub(entry.conflicting),
-        ),
+        ("duplicate", equal),
         ("conflicting", entry.conflicting),
         ("over_limit", entry.over_limit),
         ("dead", entry.dead),
@@ -411,9 +349,6 @@ fn record_verdicts(entry: &LedgerEntry) {
 
 /// Records the time from when ingest built a batch until it is counted.
 fn record_lag(entry: &LedgerEntry) {
-    if entry.is_supplement() {
-        return;
-    }
     let lag = Timestamp::now().duration_since(entry.time);
     let lag = Duration::try_from(lag).unwrap_or_default();
     metrics::histogram!("tally_lag_seconds", "contest" => strip_round(&entry.contest).to_owned())

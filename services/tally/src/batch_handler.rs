@@ -41,7 +41,7 @@ struct WaitingBatch {
     /// Gets the result. Closed if the handler timed out.
     reply: oneshot::Sender<Result<(), CountError>>,
     /// One permit per byte, out of [`MAX_ADMITTED_BYTES`].
-    byte_permits: Option<OwnedSemaphorePermit>,
+    _byte_permits: Option<OwnedSemaphorePermit>,
     /// True if it was delivered before. It may be handled alone, and then no other batch can join it.
     is_repeated: bool,
 }
@@ -134,14 +134,10 @@ struct WaitingBatches(VecDeque<WaitingBatch>);
 impl WaitingBatches {
     /// Returns true if the next round should not wait for further batches.
     fn is_urgent(&self, max_bytes: usize) -> bool {
+        let bytes = self.0.iter().map(|batch| batch.delivered.body.len());
         self.0.len() >= MAX_HELD_BATCHES
             || self.0.iter().any(|batch| batch.is_repeated)
-            || self
-                .0
-                .iter()
-                .map(|batch| batch.delivered.body.len())
-                .sum::<usize>()
-                >= max_bytes
+            || bytes.sum::<usize>() >= max_bytes
     }
 
     /// Takes the batches of a round. Skips those whose handler timed out, because they are delivered again.
@@ -165,38 +161,23 @@ async fn run_round(counter: BatchCounter, waiting: Vec<WaitingBatch>) -> bool {
     #[expect(clippy::cast_precision_loss, reason = "a round is small")]
     metrics::histogram!("tally_round_batches").record(waiting.len() as f64);
 
-    let count = waiting.len();
-    let mut delivered = Vec::with_capacity(count);
-    let mut replies = Vec::with_capacity(count);
-    // Held until the end of the round.
-    let mut byte_permits = Vec::with_capacity(count);
-    for batch in waiting {
-        delivered.push(batch.delivered);
-        replies.push(batch.reply);
-        byte_permits.push(batch.byte_permits);
-    }
+    let delivered = Vec::from_iter(waiting.iter().map(|batch| batch.delivered.clone()));
+    let count = |batches| AssertUnwindSafe(counter.count_batches(batches)).catch_unwind();
 
-    if let Ok(results) = AssertUnwindSafe(counter.count_batches(&delivered))
-        .catch_unwind()
-        .await
-    {
-        let in_time = !results
-            .iter()
-            .any(|result| matches!(result, Err(CountError::Retry(_))));
-        for (result, reply) in results.into_iter().zip(replies) {
-            // The handler may have timed out. The batch is delivered again then.
-            let _ = reply.send(result);
+    // A handler may have timed out. Its batch is delivered again then.
+    if let Ok(results) = count(&delivered).await {
+        let mut in_time = true;
+        for (result, batch) in results.into_iter().zip(waiting) {
+            in_time &= !matches!(result, Err(CountError::Retry(_)));
+            let _ = batch.reply.send(result);
         }
         return in_time;
     }
 
     // After a panic, runs each batch alone, so that only the faulty one fails.
-    for (batch, reply) in delivered.into_iter().zip(replies) {
-        if let Ok(mut results) = AssertUnwindSafe(counter.count_batches(&[batch]))
-            .catch_unwind()
-            .await
-        {
-            let _ = reply.send(results.pop().unwrap_or(Ok(())));
+    for (alone, batch) in delivered.chunks(1).zip(waiting) {
+        if let Ok(mut results) = count(alone).await {
+            let _ = batch.reply.send(results.pop().unwrap_or(Ok(())));
         }
     }
     true
@@ -210,21 +191,16 @@ impl Handler for BatchHandler {
         let byte_permits = self.free_bytes.clone().acquire_many_owned(bytes).await.ok();
 
         let (reply, answer) = oneshot::channel();
-        let delivered = DeliveredBatch {
-            group: self.group,
-            body,
-        };
-        let is_repeated = delivery.maybe_repeated;
-        let waiting = WaitingBatch {
-            delivered,
+        let group = self.group;
+        let queued = self.queue.send(WaitingBatch {
+            delivered: DeliveredBatch { group, body },
             reply,
-            byte_permits,
-            is_repeated,
-        };
-        self.queue
-            .send(waiting)
+            _byte_permits: byte_permits,
+            is_repeated: delivery.maybe_repeated,
+        });
+        queued
             .await
-            .map_err(|_| HandlerError::retry("the process stops"))?;
+            .or(Err(HandlerError::retry("the process stops")))?;
 
         // If counting panicked, `reply` was dropped. The handler panics too, so that the message becomes a dead letter
         // after a few attempts, with this text as the reason.
@@ -237,9 +213,8 @@ impl Handler for BatchHandler {
             // In these two cases, the batch is not handled yet, so it stays in flight.
             Err(failure @ CountError::Retry(_)) => return Err(HandlerError::retry(failure)),
             Err(CountError::UnreadableContest(reason)) => {
-                return Err(HandlerError::postpone(format!(
-                    "contest unreadable: {reason}"
-                )));
+                let reason = format!("contest unreadable: {reason}");
+                return Err(HandlerError::postpone(reason));
             }
             Err(failure @ CountError::Fail(_)) => Err(HandlerError::fail(failure)),
         };

@@ -67,11 +67,8 @@ impl LedgerSearch {
             self.search.add_entry(&entry);
             seen += 1;
             // By the id and not by the entry's time, because the ids of requeued dead letters are random.
-            if entry
-                .batch
-                .get_timestamp()
-                .is_some_and(|time| time.to_unix().0 < recent)
-            {
+            let time = entry.batch.get_timestamp();
+            if time.is_some_and(|time| time.to_unix().0 < recent) {
                 self.after = Some(entry.batch);
                 self.passed = seen;
             }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use bootstrap::Periodic;
-use contest_records::{Catalog, CatalogLog, ContestRecords, RecordsVersion, Rest};
+use contest_records::{Catalog, CatalogLog, ContestRecords, Rest};
 use contests::round::strip_round;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -48,14 +48,8 @@ impl ContestCatalog {
 
     /// Returns a catalog that is as recent as following keeps it.
     pub(crate) async fn read_recent(&self) -> Result<Arc<Catalog>, blobs::Error> {
-        self.log
-            .read_recent(FOLLOW_INTERVAL + FOLLOW_INTERVAL / 10)
-            .await
-    }
-
-    /// Returns the version of a contest's records in such a catalog.
-    pub(crate) async fn read_version(&self, name: &str) -> Result<RecordsVersion, blobs::Error> {
-        Ok(self.read_recent().await?.find_version(name))
+        let max_age = FOLLOW_INTERVAL + FOLLOW_INTERVAL / 10;
+        self.log.read_recent(max_age).await
     }
 
     /// Reads the catalog regularly, until `shutdown`.
@@ -84,17 +78,10 @@ impl ContestCatalog {
 
     /// Notes a request for a contest, or a batch. Takes log names, too.
     pub(crate) fn note_use(&self, contest: &str) {
-        let name = strip_round(contest);
-        self.last_uses
-            .lock()
-            .insert(name.to_owned(), Instant::now());
-        if self.log.last().find_rest(name).is_some()
-            && self
-                .used
-                .lock()
-                .insert(name.to_owned(), Instant::now())
-                .is_none()
-        {
+        let (name, now) = (strip_round(contest), Instant::now());
+        self.last_uses.lock().insert(name.to_owned(), now);
+        let is_resting = self.log.last().find_rest(name).is_some();
+        if is_resting && self.used.lock().insert(name.to_owned(), now).is_none() {
             self.needs_sweep.store(true, Ordering::Relaxed);
             self.needs_history.notify_one();
         }
@@ -109,11 +96,7 @@ impl ContestCatalog {
     pub(crate) fn find_unused_rest(&self, log_name: &str) -> Option<Rest> {
         let name = strip_round(log_name);
         let rest = self.log.last().find_rest(name).copied()?;
-        if self.used.lock().contains_key(name) {
-            None
-        } else {
-            Some(rest)
-        }
+        (!self.used.lock().contains_key(name)).then_some(rest)
     }
 
     /// Returns true if this process audits a round, and keeps it in memory.

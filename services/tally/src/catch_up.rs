@@ -15,10 +15,8 @@ use std::{
 use contests::{
     Definition, Increment,
     catch_up::{Coverage, Cut},
-    gate::ContestState,
 };
 use futures::TryStreamExt as _;
-use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -99,42 +97,28 @@ impl CatchUp {
 
     /// Returns true if this process is completing a round, or waits for another one that does.
     pub(crate) fn is_running(&self, log_name: &str) -> bool {
-        self.running
-            .lock()
-            .get(log_name)
-            .is_some_and(|ended| !ended.is_cancelled())
+        let running = self.running.lock();
+        running.get(log_name).is_some_and(|end| !end.is_cancelled())
     }
 
     /// Returns true if any revision of a contest lacks one of its tallies, or has another limit per voter.
     pub(crate) async fn may_have_gaps(&self, contest: &CurrentContest) -> Result<bool, StoreError> {
         let revisions = self.read_revisions(contest).await?;
-        Ok(revisions
-            .iter()
-            .any(|earlier| contest.definition.counts_differently_from(earlier)))
+        let mut earlier = revisions.iter();
+        Ok(earlier.any(|earlier| contest.definition.counts_differently_from(earlier)))
     }
 
     async fn read_revisions(
         &self,
         contest: &CurrentContest,
     ) -> Result<Vec<Arc<Definition>>, StoreError> {
-        let definitions = &self.counter.definitions;
-        let changes = definitions
-            .read_changes(&contest.definition.name, contest.gate.edition)
-            .await?;
-
+        let (definitions, log_name) = (&self.counter.definitions, contest.log_name());
         let mut revisions = Vec::new();
-        for revision in &changes.revisions {
-            match definitions
-                .read_definition(&contest.log_name(), *revision)
-                .await
-            {
+        for revision in &definitions.read_changes(contest).await?.revisions {
+            match definitions.read_definition(&log_name, *revision).await {
                 // A newer version may have stored it. If it has ballots, reading their coverage fails.
                 Err(blobs::Error::Corrupt { .. }) => {}
-                read => {
-                    if let Some(definition) = read? {
-                        revisions.push(definition);
-                    }
-                }
+                read => revisions.extend(read?),
             }
         }
         Ok(revisions)
@@ -145,10 +129,8 @@ impl CatchUp {
         contest: &CurrentContest,
         sum: &CountsSum,
     ) -> Result<Arc<Coverage>, StoreError> {
-        let CurrentContest { definition, gate } = contest;
-        let revision = definition.revision();
-        let state = gate.state_at(&definition.open, Timestamp::now());
-        let is_closed = matches!(state, ContestState::Closed | ContestState::Withdrawn);
+        let definition = &contest.definition;
+        let (revision, is_closed) = (definition.revision(), contest.has_ended());
         if let Some(known) = &*sum.coverage.lock()
             && (known.revision, known.is_closed) == (revision, is_closed)
         {
@@ -162,18 +144,11 @@ impl CatchUp {
         // An upgrade alone must not change the result of a closed round.
         if sum.counts.count_unsurveyed() > 0
             && self.may_have_gaps(contest).await?
-            && (!is_closed
-                || definitions
-                    .read_changes(&definition.name, gate.edition)
-                    .await?
-                    .allows_recount)
+            && (!is_closed || definitions.read_changes(contest).await?.allows_recount)
         {
             let revisions = self.read_revisions(contest).await?;
-            coverage.await_survey(
-                definition,
-                &Vec::from_iter(revisions.iter().map(Arc::as_ref)),
-                &sum.counts,
-            );
+            let revisions = Vec::from_iter(revisions.iter().map(Arc::as_ref));
+            coverage.await_survey(definition, &revisions, &sum.counts);
         }
 
         let coverage = Arc::new(coverage);
@@ -190,26 +165,19 @@ impl CatchUp {
         self: &Arc<Self>,
         contest: &CurrentContest,
     ) -> Result<(), StoreError> {
-        let has_old_cuts = self
-            .note_cuts(contest, |_, cut| cut.request_recount())
-            .await?;
-        if !has_old_cuts && !self.may_have_gaps(contest).await? {
+        let has_old_cuts = self.note_cuts(contest, |_, cut| cut.request_recount());
+        if !has_old_cuts.await? && !self.may_have_gaps(contest).await? {
             return Ok(());
         }
 
-        CatchUpPass::begin(&self.counter, contest)
-            .await?
-            .survey_if_needed()
-            .await?;
+        let pass = CatchUpPass::begin(&self.counter, contest).await?;
+        pass.survey_if_needed().await?;
         sleep(MAX_COUNTER_AGE).await;
-        timeout(REBUILD_TIMEOUT, self.start(contest.log_name()).cancelled())
-            .await
-            .map_err(|_| {
-                StoreError::Interrupted(
-                    "earlier ballots are still being counted; the standings show the progress"
-                        .into(),
-                )
-            })
+
+        let ended = self.start(contest.log_name()).cancelled_owned();
+        let reason = "earlier ballots are still being counted; the standings show the progress";
+        let waited = timeout(REBUILD_TIMEOUT, ended).await;
+        waited.map_err(|_| StoreError::interrupted(reason))
     }
 
     /// Adds the counters to a round that `create` returns for the cuts of its tallies. Returns false if there are none.
@@ -219,26 +187,18 @@ impl CatchUp {
         create: impl Fn(&String, Cut<'_>) -> Option<Increment>,
     ) -> Result<bool, StoreError> {
         let log_name = contest.log_name();
-        let counts = self
-            .counter
-            .counter_cache
-            .read_counts(&log_name)
-            .await?
-            .counts;
-        let tallies = contest.definition.tallies.iter();
-        let increments = Vec::from_iter(
-            tallies.filter_map(|tally| create(&tally.name, Cut::new(tally, &counts.counters))),
-        );
+        let sum = self.counter.counter_cache.read_counts(&log_name).await?;
+        let mut increments = Vec::new();
+        for tally in &contest.definition.tallies {
+            increments.extend(create(&tally.name, Cut::new(tally, &sum.counts.counters)));
+        }
         if increments.is_empty() {
             return Ok(false);
         }
 
         let mut entries = self.counter.stores.ballots.stream_entries(&log_name, None);
-        let note = entries
-            .try_next()
-            .await?
-            .map(|first| first.create_note(increments));
-        drop(entries);
+        let first = entries.try_next().await?;
+        let note = first.map(|first| first.create_note(increments));
         self.counter.count_supplements(Vec::from_iter(note)).await?;
         Ok(true)
     }
@@ -250,11 +210,11 @@ impl CatchUp {
         log_name: &str,
         coverage: &Coverage,
     ) -> bool {
-        let has_only_strikes = !coverage.untraced.is_empty() && coverage.lacks_only_strikes();
-        has_only_strikes
-            && timeout(STRIKE_TIMEOUT, self.start(log_name.to_owned()).cancelled())
-                .await
-                .is_ok()
+        if coverage.untraced.is_empty() || !coverage.lacks_only_strikes() {
+            return false;
+        }
+        let ended = self.start(log_name.to_owned()).cancelled_owned();
+        timeout(STRIKE_TIMEOUT, ended).await.is_ok()
     }
 
     /// Starts the task for a round unless it runs. Returns a token that is cancelled at its end.
@@ -266,9 +226,8 @@ impl CatchUp {
             let (catch_up, task_ended) = (self.clone(), ended.clone());
             tokio::spawn(async move {
                 let _also_after_a_panic = task_ended.clone().drop_guard();
-                task_ended
-                    .run_until_cancelled(Box::pin(catch_up.repeat_until_complete(&log_name)))
-                    .await;
+                let work = Box::pin(catch_up.repeat_until_complete(&log_name));
+                task_ended.run_until_cancelled(work).await;
             });
             ended
         });
@@ -313,15 +272,10 @@ impl CatchUp {
         }
 
         // An earlier pass may have crashed between ledger and counters.
-        self.counter
-            .counter_cache
-            .repairer
-            .repair(log_name, false)
-            .await?;
-        let written = CatchUpPass::begin(&self.counter, &contest)
-            .await?
-            .run(&coverage)
-            .await?;
+        let repairer = &self.counter.counter_cache.repairer;
+        repairer.repair(log_name, false).await?;
+        let pass = CatchUpPass::begin(&self.counter, &contest).await?;
+        let written = pass.run(&coverage).await?;
         if written > 0 {
             tracing::info!(
                 contest = log_name,

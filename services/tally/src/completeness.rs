@@ -31,24 +31,22 @@ mod markers;
 mod processes;
 mod reports;
 mod signals;
-mod unproven;
 
 use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
 
+use anyhow::ensure;
 use ballots::InFlightReport;
 use contests::gate::DELIVERY_TIMEOUT;
 use jiff::Timestamp;
-use messaging::Bus;
 
 use self::{
     ballot_queues::{BallotQueues, find_ballot_queues},
     consumers::SurplusConsumers,
-    markers::MarkerSender,
+    markers::Markers,
     processes::READ_PAUSE,
-    unproven::Unproven,
 };
 pub(crate) use self::{
     in_flight::InFlightTracker,
@@ -73,42 +71,29 @@ pub(crate) struct DeliveryProof {
 impl DeliveryProof {
     /// Returns the time of the oldest gate data that any ingest uses because it cannot read newer data.
     pub(crate) fn stale_gates(&self) -> Option<Timestamp> {
-        self.reports
-            .values()
-            .filter_map(|report| report.stale_gates)
-            .min()
+        let reports = self.reports.values();
+        reports.filter_map(|report| report.stale_gates).min()
     }
 }
 
 /// Proves the four facts for audits.
 pub(crate) struct CompletenessProver {
-    bus: Arc<dyn Bus>,
-    in_flight: Arc<InFlightTracker>,
     pub(crate) processes: Arc<CountingProcesses>,
     surplus_consumers: SurplusConsumers,
-    marker_sender: MarkerSender,
+    markers: Markers,
     /// Last attempt to prove delivery, shared by concurrent callers.
     last_attempt: tokio::sync::Mutex<Option<DeliveryAttempt>>,
 }
 
-struct DeliveryAttempt {
-    began: Instant,
-    /// `None` if the attempt failed.
-    proof: Option<Arc<DeliveryProof>>,
-}
+/// Start of an attempt, and its proof unless it has failed.
+type DeliveryAttempt = (Instant, Option<Arc<DeliveryProof>>);
 
 impl CompletenessProver {
-    pub(crate) fn new(
-        bus: &Arc<dyn Bus>,
-        in_flight: &Arc<InFlightTracker>,
-        processes: &Arc<CountingProcesses>,
-    ) -> Self {
+    pub(crate) fn new(processes: &Arc<CountingProcesses>) -> Self {
         Self {
-            bus: bus.clone(),
-            in_flight: in_flight.clone(),
             processes: processes.clone(),
             surplus_consumers: SurplusConsumers::default(),
-            marker_sender: MarkerSender::new(bus, processes),
+            markers: Markers::default(),
             last_attempt: tokio::sync::Mutex::default(),
         }
     }
@@ -138,47 +123,41 @@ impl CompletenessProver {
     /// Proves delivery at a moment after `asked`. One caller does it while the others wait.
     async fn share_delivery_proof(&self, asked: Instant) -> Option<Arc<DeliveryProof>> {
         let mut last = self.last_attempt.lock().await;
-        if let Some(attempt) = &*last
-            && attempt.began >= asked
+        if let Some((began, proof)) = &*last
+            && *began >= asked
         {
-            return attempt.proof.clone();
+            return proof.clone();
         }
 
         let began = Instant::now();
-        let proof = match tokio::time::timeout(DELIVERY_TIMEOUT, self.prove_delivery()).await {
-            Ok(Ok(proof)) => Some(Arc::new(proof)),
-            Ok(Err(Unproven::NoAnswer(error))) => {
-                tracing::debug!(error, "no evidence that the ledger is complete");
-                None
-            }
-            Ok(Err(_)) | Err(_) => None,
-        };
+        let attempt = tokio::time::timeout(DELIVERY_TIMEOUT, self.prove_delivery()).await;
+        if let Ok(Err(error)) = &attempt {
+            tracing::debug!(%error, "no evidence that the ledger is complete");
+        }
 
-        *last = Some(DeliveryAttempt {
-            began,
-            proof: proof.clone(),
-        });
+        let proof = attempt.ok().and_then(Result::ok).map(Arc::new);
+        *last = Some((began, proof.clone()));
         proof
     }
 
-    /// Proves facts 1 to 3.
-    async fn prove_delivery(&self) -> Result<DeliveryProof, Unproven> {
-        let at = Timestamp::now();
-        let before = self.processes.read_reports().await?;
-        if self.processes.has_silent_process() {
-            return Err(Unproven::SilentProcess);
-        }
+    /// Proves facts 1 to 3, or says why there is no proof now.
+    async fn prove_delivery(&self) -> anyhow::Result<DeliveryProof> {
+        let (at, processes) = (Timestamp::now(), &*self.processes);
+        let before = processes.read_reports().await?;
+        ensure!(!processes.has_silent_process(), "a process is silent");
 
-        let reports = match find_ballot_queues(&*self.bus, &self.in_flight).await? {
-            BallotQueues::Empty => self.processes.wait_for_reports(&before).await?,
+        let reports = match find_ballot_queues(&*processes.bus, &processes.in_flight).await? {
+            BallotQueues::Empty => processes.wait_for_reports(&before).await?,
             BallotQueues::MayHaveBatches(queues) => {
-                self.surplus_consumers
-                    .check_consumers(&*self.bus, &queues, before.len())
+                let surplus = &self.surplus_consumers;
+                surplus
+                    .check_consumers(&*processes.bus, &queues, before.len())
                     .await?;
-                self.marker_sender.pass_markers(&queues, &before).await?
+                self.markers
+                    .pass_through(processes, &queues, &before)
+                    .await?
             }
         };
-
         Ok(DeliveryProof { at, reports })
     }
 
@@ -219,8 +198,6 @@ impl CompletenessProver {
 
 /// Returns true if a process has counted the batches of the contest that it had at this check.
 fn has_counted_all(report: &InFlightReport, contest: &str, check: u64) -> bool {
-    report
-        .busy_since
-        .get(contest)
-        .is_none_or(|busy_since| *busy_since > check)
+    let busy_since = report.busy_since.get(contest);
+    busy_since.is_none_or(|busy_since| *busy_since > check)
 }

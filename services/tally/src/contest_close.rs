@@ -33,25 +33,19 @@ impl ContestClose {
     /// Returns how the contest was closed; `None` if it is not.
     pub(crate) async fn find(
         definitions: &DefinitionCache,
-        CurrentContest { definition, gate }: &CurrentContest,
+        contest: &CurrentContest,
     ) -> Result<Option<Self>, blobs::Error> {
-        let Some(closed) = gate.closed_since(&definition.open, Timestamp::now()) else {
+        let Some(closed) = contest.find_close() else {
             return Ok(None);
         };
-        let contest = &definition.name;
-        let acts = definitions
-            .read_changes(contest, gate.edition)
-            .await?
-            .last_acts();
+        let acts = definitions.read_changes(contest).await?.last_acts();
 
         // `closed` may be the time given in a command. If the store was slow, the command was stored only later, at
         // `commanded`, and no other process could know of it before.
-        let at = acts
-            .commanded
-            .map_or(closed, |commanded| closed.max(commanded));
-
-        let owners = definitions.read_owners(&[contest]).await?;
-        let update_time = if owners.by_name.contains_key(contest) {
+        let at = closed.max(acts.commanded.unwrap_or(closed));
+        let name = &contest.definition.name;
+        let owners = definitions.read_owners(&[name]).await?;
+        let update_time = if owners.by_name.contains_key(name) {
             API_UPDATE_TIME
         } else {
             FILE_UPDATE_TIME

@@ -46,10 +46,8 @@ impl CounterCache {
             return Err(error.clone());
         }
 
-        if counters
-            .checked
-            .is_none_or(|at| at.elapsed() >= MAX_COUNTER_AGE)
-        {
+        let age = counters.checked.map(|at| at.elapsed());
+        if age.is_none_or(|age| age >= MAX_COUNTER_AGE) {
             if let Err(error) = self.refresh_counters(contest, &mut counters).await {
                 counters.last_failure = Some((Instant::now(), error.clone()));
                 return Err(error);
@@ -61,16 +59,10 @@ impl CounterCache {
 
     /// Fits the counters to the ledger, and makes the next call read them. Returns the number of entries before.
     pub(crate) async fn repair_counts(&self, contest: &str) -> Result<u64, StoreError> {
-        let entries = self
-            .stores
-            .ballots
-            .sum_ledger(contest)
-            .await?
-            .totals
-            .batches;
+        let ledger = self.stores.ballots.sum_ledger(contest).await?;
         self.wait_for_repair(contest).await?;
         self.rounds.open(contest).counters.lock().await.checked = None;
-        Ok(entries)
+        Ok(ledger.totals.batches)
     }
 
     async fn wait_for_repair(&self, contest: &str) -> Result<(), StoreError> {
@@ -113,12 +105,10 @@ impl CounterCache {
         };
 
         let began = Instant::now();
-        let update = counters
-            .copy
-            .update_with(&*self.stores.counters, &set, set_amounts);
+        let ContestCounters { copy, search, .. } = counters;
+        let update = copy.update_with(&*self.stores.counters, &set, set_amounts);
         let mut sum = update.await?.clone();
-        let search = counters
-            .search
+        let search = search
             .catch_up(&*self.stores.ballots, contest, &sum)
             .await?;
         sum.deduct_struck(Some(search));
@@ -147,11 +137,8 @@ impl CounterCache {
         }
 
         self.wait_for_repair(&set.contest).await?;
-        self.stores
-            .counters
-            .read_version(set)
-            .await?
-            .ok_or_else(unfinished_repair)
+        let version = self.stores.counters.read_version(set).await?;
+        version.ok_or_else(unfinished_repair)
     }
 }
 

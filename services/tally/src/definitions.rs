@@ -13,12 +13,12 @@ use contests::{
     ContestRevision, Definition, Edition, Gate, Round,
     catch_up::Coverage,
     edition::parse_stored_name,
+    gate::ContestState,
     round::{parse_log_name, strip_round},
     seal::LastActs,
     standings::Counts,
     unread::{UnreadCounts, UnreadRecords},
 };
-use futures::future::OptionFuture;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::time::timeout;
@@ -47,6 +47,22 @@ impl CurrentContest {
         self.gate.name_log(&self.definition.name)
     }
 
+    /// Returns its state at this moment.
+    pub(crate) fn find_state(&self) -> ContestState {
+        self.gate.state_at(&self.definition.open, Timestamp::now())
+    }
+
+    /// Returns true if it is closed or withdrawn.
+    pub(crate) fn has_ended(&self) -> bool {
+        [ContestState::Closed, ContestState::Withdrawn].contains(&self.find_state())
+    }
+
+    /// Returns since when it is closed; `None` if it is not.
+    pub(crate) fn find_close(&self) -> Option<Timestamp> {
+        let period = &self.definition.open;
+        self.gate.closed_since(period, Timestamp::now())
+    }
+
     /// Logs a new state.
     pub(crate) fn log_state(
         &self,
@@ -70,11 +86,8 @@ impl CurrentContest {
     /// Returns the log names of this round and all earlier ones, the latest first.
     pub(crate) fn list_log_names(&self) -> Vec<String> {
         let stored_name = self.gate.edition.qualify(&self.definition.name);
-        self.gate
-            .round
-            .list_up_to()
-            .map(|round| round.name_log(&stored_name))
-            .collect()
+        let rounds = self.gate.round.list_up_to();
+        rounds.map(|round| round.name_log(&stored_name)).collect()
     }
 
     /// Returns the contest as it is in a round: closed if that has ended. `None` if it has not begun.
@@ -86,53 +99,47 @@ impl CurrentContest {
     }
 }
 
-/// A cached value.
-struct Cached<T> {
-    /// Time before the look-up, so that the value is never older than its age says.
-    read_at: Instant,
-    /// Version of the records before the look-up.
+/// Cached values by the name of their contest.
+struct RecordCache<T>(Mutex<HashMap<String, (ReadTime, T)>>);
+
+/// Time and version of the records before a look-up, so that a value is never older than they say.
+#[derive(Clone, Copy)]
+struct ReadTime {
+    at: Instant,
     version: RecordsVersion,
-    value: T,
 }
 
-impl<T> Cached<T> {
-    /// Returns the value, unless it is too old.
-    fn recent_value(&self) -> Option<&T> {
-        (self.read_at.elapsed() < MAX_CACHE_AGE).then_some(&self.value)
+impl<T: Clone> RecordCache<T> {
+    /// Returns a value, unless it is too old.
+    fn find_recent(&self, name: &str) -> Option<T> {
+        let (read, value) = self.0.lock().get(name)?.clone();
+        (read.at.elapsed() < MAX_CACHE_AGE).then_some(value)
     }
 
-    /// Returns the value if the records still have its version.
-    fn unchanged_value(&self, version: RecordsVersion, is_in_use: bool) -> Option<&T> {
-        let is_too_old = is_in_use && self.read_at.elapsed() >= MAX_UNCHANGED_AGE;
-        (version.is_same_as(self.version) && !is_too_old).then_some(&self.value)
+    /// Returns a value if the records still have its version.
+    fn find_unchanged(&self, name: &str, now: ReadTime, is_in_use: bool) -> Option<T> {
+        let (read, value) = self.0.lock().get(name)?.clone();
+        let is_too_old = is_in_use && read.at.elapsed() >= MAX_UNCHANGED_AGE;
+        (now.version.is_same_as(read.version) && !is_too_old).then_some(value)
     }
 }
 
-/// Reports of unread records, which are valid as long as the changes of their contest.
-struct CachedUnread {
-    changes: Arc<ContestChanges>,
-    counts: UnreadCounts,
-}
-
-/// A [`blobs::Error::Corrupt`], and the time at which it occurred.
-struct UnreadableRecord {
-    read_at: Instant,
-    key: String,
-    reason: String,
-}
+/// Stored name of a contest, and one of its revisions.
+type RevisionKey = (String, ContestRevision);
 
 /// Cached definitions, gates and times of changes.
 pub struct DefinitionCache {
     pub(crate) records: ContestRecords,
     pub(crate) catalog: Arc<ContestCatalog>,
-    revisions: Mutex<HashMap<(String, ContestRevision), Arc<Definition>>>,
-    unreadable: Mutex<HashMap<(String, ContestRevision), UnreadableRecord>>,
-    current: Mutex<HashMap<String, Cached<CurrentContest>>>,
+    revisions: Mutex<HashMap<RevisionKey, Arc<Definition>>>,
+    /// Time, key and reason of each [`blobs::Error::Corrupt`].
+    unreadable: Mutex<HashMap<RevisionKey, (Instant, String, String)>>,
+    current: RecordCache<CurrentContest>,
     /// Locked while a contest is read.
     reads: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
-    changes: Mutex<HashMap<String, Cached<Arc<ContestChanges>>>>,
-    /// Reports of unread records by log name.
-    unread: Mutex<HashMap<String, CachedUnread>>,
+    changes: RecordCache<Arc<ContestChanges>>,
+    /// Reports of unread records by log name. They are valid as long as the changes of their contest.
+    unread: Mutex<HashMap<String, (Arc<ContestChanges>, UnreadCounts)>>,
     /// Stored names of contests that existed when the catalog was read.
     with_known_owner: Mutex<HashSet<String>>,
 }
@@ -144,38 +151,12 @@ impl DefinitionCache {
             catalog: Arc::new(ContestCatalog::new(records)),
             revisions: Mutex::default(),
             unreadable: Mutex::default(),
-            current: Mutex::default(),
+            current: RecordCache(Mutex::default()),
             reads: Mutex::default(),
-            changes: Mutex::default(),
+            changes: RecordCache(Mutex::default()),
             unread: Mutex::default(),
             with_known_owner: Mutex::default(),
         }
-    }
-
-    /// Fails if the revision was unreadable within the last [`UNREADABLE_TIME`].
-    fn check_readable(&self, revision: &(String, ContestRevision)) -> Result<(), blobs::Error> {
-        match self.unreadable.lock().get(revision) {
-            Some(UnreadableRecord {
-                read_at,
-                key,
-                reason,
-            }) if read_at.elapsed() < UNREADABLE_TIME => Err(blobs::Error::Corrupt {
-                key: key.clone(),
-                reason: reason.clone(),
-            }),
-            _ => Ok(()),
-        }
-    }
-
-    fn note_unreadable(&self, revision: (String, ContestRevision), key: &str, reason: &str) {
-        let mut unreadable = self.unreadable.lock();
-        unreadable.retain(|_, record| record.read_at.elapsed() < UNREADABLE_TIME);
-        let record = UnreadableRecord {
-            read_at: Instant::now(),
-            key: key.to_owned(),
-            reason: reason.to_owned(),
-        };
-        unreadable.insert(revision, record);
     }
 
     /// Returns a contest's definition at a revision, or `None` if ingest never stored it. `contest` is a log name.
@@ -196,18 +177,18 @@ impl DefinitionCache {
             return Ok(Some(kept.clone()));
         }
 
-        self.check_readable(&key)?;
-        let read = self
-            .records
-            .in_edition(edition)
-            .read_for_counting(contest, revision)
-            .await;
-        if let Err(blobs::Error::Corrupt {
-            key: record,
-            reason,
-        }) = &read
+        if let Some((at, key, reason)) = self.unreadable.lock().get(&key).cloned()
+            && at.elapsed() < UNREADABLE_TIME
         {
-            self.note_unreadable(key.clone(), record, reason);
+            return Err(blobs::Error::Corrupt { key, reason });
+        }
+
+        let records = self.records.in_edition(edition);
+        let read = records.read_for_counting(contest, revision).await;
+        if let Err(blobs::Error::Corrupt { key: of, reason }) = &read {
+            let mut unreadable = self.unreadable.lock();
+            unreadable.retain(|_, (at, ..)| at.elapsed() < UNREADABLE_TIME);
+            unreadable.insert(key.clone(), (Instant::now(), of.clone(), reason.clone()));
         }
 
         let found = read?.map(Arc::new);
@@ -222,35 +203,25 @@ impl DefinitionCache {
         Ok(found)
     }
 
-    /// Returns all revisions of the contest with this stored name.
+    /// Returns all revisions of a contest, without a cache of their list.
     pub(crate) async fn read_revisions(
         &self,
-        stored_name: &str,
+        contest: &CurrentContest,
     ) -> Result<Vec<Arc<Definition>>, blobs::Error> {
-        let Some((contest, edition)) = parse_stored_name(stored_name) else {
-            return Ok(vec![]);
-        };
-        self.read_definitions(
-            stored_name,
-            self.records
-                .in_edition(edition)
-                .list_revisions(contest)
-                .await?,
-        )
-        .await
+        let records = self.records.in_edition(contest.gate.edition);
+        let revisions = records.list_revisions(&contest.definition.name).await?;
+        self.read_definitions(&contest.log_name(), revisions).await
     }
 
     /// Returns those of these revisions that ingest has stored. `contest` is a log name.
-    pub(crate) async fn read_definitions(
+    async fn read_definitions(
         &self,
         contest: &str,
         revisions: Vec<ContestRevision>,
     ) -> Result<Vec<Arc<Definition>>, blobs::Error> {
         let mut definitions = Vec::new();
         for revision in revisions {
-            if let Some(definition) = self.read_definition(contest, revision).await? {
-                definitions.push(definition);
-            }
+            definitions.extend(self.read_definition(contest, revision).await?);
         }
         Ok(definitions)
     }
@@ -264,74 +235,50 @@ impl DefinitionCache {
         let mut earlier: Vec<ContestRevision> = counts.count_by_revision().into_keys().collect();
         earlier.retain(|revision| *revision != contest.definition.revision());
         let earlier = self.read_definitions(&contest.log_name(), earlier).await?;
-        Ok(Coverage::assess(
-            &contest.definition,
-            &Vec::from_iter(earlier.iter().map(Arc::as_ref)),
-            counts,
-        ))
+        let earlier = Vec::from_iter(earlier.iter().map(Arc::as_ref));
+        Ok(Coverage::assess(&contest.definition, &earlier, counts))
     }
 
     /// Returns a catalog that has the owners of these existing contests. An owner is stored before its contest, so only
     /// new names cause a read.
-    pub(crate) async fn read_owners(
-        &self,
-        names: &[&String],
-    ) -> Result<Arc<Catalog>, blobs::Error> {
+    pub(crate) async fn read_owners(&self, names: &[&str]) -> Result<Arc<Catalog>, blobs::Error> {
         let last = self.catalog.log.last();
-        let stored_names = || {
-            names
-                .iter()
-                .map(|name| last.find_edition(name).qualify(name))
-        };
-        if stored_names().any(|name| !self.with_known_owner.lock().contains(&name)) {
+        let stored_names = names.iter().map(|one| last.find_edition(one).qualify(one));
+        let mut new = Vec::from_iter(stored_names);
+        new.retain(|name| !self.with_known_owner.lock().contains(name));
+        if !new.is_empty() {
             self.catalog.log.read().await?;
-            self.with_known_owner.lock().extend(stored_names());
+            self.with_known_owner.lock().extend(new);
         }
         Ok(self.catalog.log.last())
+    }
+
+    async fn begin_read(&self, contest: &str) -> Result<ReadTime, blobs::Error> {
+        let at = Instant::now();
+        let version = self.catalog.read_recent().await?.find_version(contest);
+        Ok(ReadTime { at, version })
     }
 
     /// Returns when the contest was last changed, at most 1 s out of date.
     pub(crate) async fn read_changes(
         &self,
-        contest: &str,
-        edition: Edition,
+        contest: &CurrentContest,
     ) -> Result<Arc<ContestChanges>, blobs::Error> {
-        let stored_name = edition.qualify(contest);
-        if let Some(changes) = self
-            .changes
-            .lock()
-            .get(&stored_name)
-            .and_then(Cached::recent_value)
-        {
-            return Ok(changes.clone());
+        let (name, edition) = (&contest.definition.name, contest.gate.edition);
+        let stored_name = edition.qualify(name);
+        if let Some(changes) = self.changes.find_recent(&stored_name) {
+            return Ok(changes);
         }
 
-        let version = self.catalog.read_version(contest).await?;
-        let is_in_use = self.catalog.is_in_use(contest);
-        if let Some(changes) = self
-            .changes
-            .lock()
-            .get(&stored_name)
-            .and_then(|cached| cached.unchanged_value(version, is_in_use))
-        {
-            return Ok(changes.clone());
+        let (now, is_in_use) = (self.begin_read(name).await?, self.catalog.is_in_use(name));
+        if let Some(changes) = self.changes.find_unchanged(&stored_name, now, is_in_use) {
+            return Ok(changes);
         }
 
-        let read_at = Instant::now();
-        let changes = Arc::new(
-            self.records
-                .in_edition(edition)
-                .find_contest_changes(contest)
-                .await?,
-        );
-        self.changes.lock().insert(
-            stored_name,
-            Cached {
-                read_at,
-                version,
-                value: changes.clone(),
-            },
-        );
+        let records = self.records.in_edition(edition);
+        let changes = Arc::new(records.find_contest_changes(name).await?);
+        let cached = (now, changes.clone());
+        self.changes.0.lock().insert(stored_name, cached);
         Ok(changes)
     }
 
@@ -348,38 +295,35 @@ impl DefinitionCache {
     /// Returns the unread records of the gate's round if it is closed, at most 1 s out of date.
     pub(crate) async fn read_unread(
         &self,
-        definition: &Definition,
-        gate: &Gate,
+        contest: &CurrentContest,
     ) -> Result<UnreadRecords, blobs::Error> {
-        let (name, now) = (&definition.name, Timestamp::now());
-        if gate.closed_since(&definition.open, now).is_none() {
+        if contest.find_close().is_none() {
             return Ok(UnreadRecords::default());
         }
-        let changes = self.read_changes(name, gate.edition).await?;
+        let changes = self.read_changes(contest).await?;
         if !changes.has_unread {
             return Ok(UnreadRecords::default());
         }
 
-        let close = gate.find_close(gate.round, &definition.open, now);
-        let log_name = gate.name_log(name);
-        if let Some(cached) = self.unread.lock().get(&log_name)
-            && Arc::ptr_eq(&cached.changes, &changes)
+        let CurrentContest { definition, gate } = contest;
+        let close = gate.find_close(gate.round, &definition.open, Timestamp::now());
+        let log_name = contest.log_name();
+        if let Some((known, counts)) = self.unread.lock().get(&log_name)
+            && Arc::ptr_eq(known, &changes)
         {
-            return Ok(cached.counts.sum_for_close(close));
+            return Ok(counts.sum_for_close(close));
         }
 
         let records = self.records.in_edition(gate.edition);
-        let counts = records.read_unread(name, gate.round).await?;
+        let counts = records.read_unread(&definition.name, gate.round).await?;
         let unread = counts.sum_for_close(close);
-        self.unread
-            .lock()
-            .insert(log_name, CachedUnread { changes, counts });
+        self.unread.lock().insert(log_name, (changes, counts));
         Ok(unread)
     }
 
     /// Makes the next call read the changes and the unread records of a contest again.
     pub(crate) fn forget_changes(&self, contest: &str, edition: Edition) {
-        self.changes.lock().remove(&edition.qualify(contest));
+        self.changes.0.lock().remove(&edition.qualify(contest));
     }
 
     /// Returns the contest in the round of a log name.
@@ -391,27 +335,24 @@ impl DefinitionCache {
             return Ok(None);
         };
         let current = self.read_current(strip_round(log_name)).await?;
-        Ok(current
-            .and_then(|current| current.select_round(round))
-            .filter(|current| current.log_name() == log_name))
+        let selected = current.and_then(|current| current.select_round(round));
+        Ok(selected.filter(|selected| selected.log_name() == log_name))
     }
 
     /// Frees the memory of the contests that `keep` does not select by a stored name.
     pub(crate) fn retain_contests(&self, keep: &dyn Fn(&str) -> bool) {
         self.revisions.lock().retain(|(name, _), _| keep(name));
-        self.changes.lock().retain(|name, _| keep(name));
+        self.changes.0.lock().retain(|name, _| keep(name));
         self.unread.lock().retain(|name, _| keep(name));
         self.with_known_owner.lock().retain(|name| keep(name));
-        let mut current = self.current.lock();
-        current.retain(|_, cached| keep(&cached.value.log_name()));
-        self.reads
-            .lock()
-            .retain(|name, _| current.contains_key(name));
+        let (mut current, mut reads) = (self.current.0.lock(), self.reads.lock());
+        current.retain(|_, (_, contest)| keep(&contest.log_name()));
+        reads.retain(|name, _| current.contains_key(name));
     }
 
     /// Makes the next call read the contest again.
     pub(crate) fn forget_current(&self, contest: &str) {
-        self.current.lock().remove(contest);
+        self.current.0.lock().remove(contest);
     }
 
     /// Returns a contest's current definition and gate, or `None` if there is no such contest.
@@ -423,62 +364,36 @@ impl DefinitionCache {
             return Ok(None);
         }
 
-        let find_recent = || {
-            let current = self
-                .current
-                .lock()
-                .get(contest)
-                .and_then(Cached::recent_value)
-                .cloned();
-            current.filter(|current| {
-                current.gate.edition == self.catalog.log.last().find_edition(contest)
-            })
-        };
-        if let Some(current) = find_recent() {
+        let find_edition = || self.catalog.log.last().find_edition(contest);
+        let is_current = |known: &CurrentContest| known.gate.edition == find_edition();
+        if let Some(current) = self.current.find_recent(contest).filter(is_current) {
             return Ok(Some(current));
         }
 
         // One caller reads a known contest, or else each waiting phone would. The others wait only briefly, so that they
         // do not fail one after the other during an outage.
-        let reading = self.current.lock().contains_key(contest).then(|| {
-            self.reads
-                .lock()
-                .entry(contest.to_owned())
-                .or_default()
-                .clone()
-        });
-        let _turn = OptionFuture::from(
-            reading
-                .as_ref()
-                .map(|lock| timeout(MAX_CACHE_AGE, lock.lock())),
-        )
-        .await;
-        if let Some(current) = find_recent() {
+        let mut reading = Arc::default();
+        if self.current.0.lock().contains_key(contest) {
+            reading = Arc::clone(self.reads.lock().entry(contest.to_owned()).or_default());
+        }
+        let _turn = timeout(MAX_CACHE_AGE, reading.lock()).await;
+        if let Some(current) = self.current.find_recent(contest).filter(is_current) {
             return Ok(Some(current));
         }
 
-        let read_at = Instant::now();
-        let version = self.catalog.read_version(contest).await?;
+        let now = self.begin_read(contest).await?;
         let is_in_use = self.catalog.is_in_use(contest);
-        let edition = self.catalog.log.last().find_edition(contest);
-        if let Some(current) = self
-            .current
-            .lock()
-            .get(contest)
-            .and_then(|cached| cached.unchanged_value(version, is_in_use))
-            && current.gate.edition == edition
-        {
-            return Ok(Some(current.clone()));
+        let unchanged = self.current.find_unchanged(contest, now, is_in_use);
+        if let Some(current) = unchanged.filter(is_current) {
+            return Ok(Some(current));
         }
 
-        let records = self.records.in_edition(edition);
+        let edition = find_edition();
+        let (records, stored_name) = (self.records.in_edition(edition), edition.qualify(contest));
         let Some(revision) = records.read_current_revision(contest).await? else {
             return Ok(None);
         };
-        let Some(definition) = self
-            .read_definition(&edition.qualify(contest), revision)
-            .await?
-        else {
+        let Some(definition) = self.read_definition(&stored_name, revision).await? else {
             return Ok(None);
         };
 
@@ -490,21 +405,13 @@ impl DefinitionCache {
             }
         };
         let (gate, withdrawn) = tokio::try_join!(read_gate, records.read_withdrawal(contest))?;
-        let current = CurrentContest {
-            definition,
-            gate: Gate { withdrawn, ..gate },
-        };
+        let gate = Gate { withdrawn, ..gate };
+        let current = CurrentContest { definition, gate };
 
-        let last = self.current.lock().insert(
-            contest.to_owned(),
-            Cached {
-                read_at,
-                version,
-                value: current.clone(),
-            },
-        );
-        if last.is_some_and(|last| last.value.definition.revision() != revision) {
-            self.changes.lock().remove(&edition.qualify(contest));
+        let cached = (now, current.clone());
+        let last = self.current.0.lock().insert(contest.to_owned(), cached);
+        if last.is_some_and(|(_, last)| last.definition.revision() != revision) {
+            self.forget_changes(contest, edition);
         }
         Ok(Some(current))
     }

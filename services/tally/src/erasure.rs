@@ -10,7 +10,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::LedgerContest;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bootstrap::{CoreContext, Periodic};
 use contest_records::Catalog;
@@ -22,7 +21,10 @@ use task_model::api::AuditEntry;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use crate::{StoreError, Stores, catalog::ContestCatalog, lease::WorkLease};
+use crate::{
+    StoreError, Stores, catalog::ContestCatalog, lease::WorkLease,
+    ledger_contests::LedgerContestCache,
+};
 
 /// Time after which every running process knows of a deletion, and has ended its writes for the contest. Not even
 /// one that was paused accepts a ballot then.
@@ -37,28 +39,20 @@ const WAIT_PAUSE: Duration = Duration::from_millis(50);
 const SEARCH_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Removes deleted rounds from counters, log and ledger.
-#[derive(Clone)]
 pub(crate) struct RoundEraser {
     pub(crate) stores: Stores,
     pub(crate) catalog: Arc<ContestCatalog>,
+    pub(crate) ledger_contests: Arc<LedgerContestCache>,
     /// Deleted rounds that are left to the [`ContestEraser`].
-    postponed: Arc<Mutex<Vec<LedgerContest>>>,
+    pub(crate) postponed: Mutex<Vec<CounterSet>>,
 }
 
 impl RoundEraser {
-    pub(crate) fn new(stores: &Stores, catalog: &Arc<ContestCatalog>) -> Self {
-        Self {
-            stores: stores.clone(),
-            catalog: catalog.clone(),
-            postponed: Arc::default(),
-        }
-    }
-
     /// Removes the late writes to a round if it is deleted. `known` has the generation that the caller has
     /// written to, which the ledger may have lost already. Does not wait while the round may still have its whole log.
-    pub(crate) async fn erase_if_deleted(&self, known: &LedgerContest) -> Result<(), StoreError> {
+    pub(crate) async fn erase_if_deleted(&self, known: &CounterSet) -> Result<(), StoreError> {
         let catalog = self.catalog.log.last();
-        if catalog.is_deleted(&known.name) && !catalog.awaits_erasure(&known.name) {
+        if catalog.is_deleted(&known.contest) && !catalog.awaits_erasure(&known.contest) {
             return self.erase_round(known).await;
         }
 
@@ -70,8 +64,8 @@ impl RoundEraser {
     }
 
     /// Has a round removed in the background if it is deleted, and returns true then.
-    pub(crate) fn postpone_if_deleted(&self, known: &LedgerContest) -> bool {
-        let is_deleted = self.catalog.is_deleted(&known.name);
+    pub(crate) fn postpone_if_deleted(&self, known: &CounterSet) -> bool {
+        let is_deleted = self.catalog.is_deleted(&known.contest);
         let mut postponed = self.postponed.lock();
         if is_deleted && !postponed.contains(known) {
             postponed.push(known.clone());
@@ -82,56 +76,48 @@ impl RoundEraser {
     /// Erases the postponed rounds whose names are selected.
     async fn erase_postponed(&self, is_selected: impl Fn(&str) -> bool) -> Result<(), StoreError> {
         let mut rounds = self.postponed.lock().clone();
-        rounds.retain(|round| is_selected(&round.name));
+        rounds.retain(|round| is_selected(&round.contest));
 
         for round in &rounds {
             self.erase_round(round).await?;
         }
-        self.postponed
-            .lock()
-            .retain(|round| !rounds.contains(round));
+        self.postponed.lock().retain(|one| !rounds.contains(one));
         Ok(())
     }
 
-    async fn erase_counters(&self, round: &LedgerContest) -> Result<(), StoreError> {
+    async fn erase_counters(&self, round: &CounterSet) -> Result<(), StoreError> {
         // An interrupted rebuild has begun the next generation.
+        let mut set = round.clone();
         for generation in 1..=round.generation + 1 {
-            let contest = round.name.clone();
-            self.stores
-                .counters
-                .delete_set(&CounterSet {
-                    contest,
-                    generation,
-                })
-                .await?;
+            set.generation = generation;
+            self.stores.counters.delete_set(&set).await?;
         }
         Ok(())
     }
 
-    async fn erase_round(&self, known: &LedgerContest) -> Result<(), StoreError> {
+    async fn erase_round(&self, known: &CounterSet) -> Result<(), StoreError> {
         while !self.erase_part(known, TURN_TIME).await? {}
         Ok(())
     }
 
     /// Erases a round for about this time. Returns true if nothing of it is left.
-    async fn erase_part(&self, known: &LedgerContest, time: Duration) -> Result<bool, StoreError> {
-        let listed = self.stores.ballots.list_contests().await?;
+    async fn erase_part(&self, known: &CounterSet, time: Duration) -> Result<bool, StoreError> {
+        let mut listed = self.ledger_contests.list_contests().await?;
+        listed.retain(|listed| listed.contest == known.contest && listed != known);
+
         // The counters first, because only the ledger knows their generation.
-        for round in listed
-            .iter()
-            .filter(|listed| listed.name == known.name && *listed != known)
-            .chain([known])
-        {
+        for round in listed.iter().chain([known]) {
             self.erase_counters(round).await?;
         }
-        Ok(self.stores.ballots.delete_round(&known.name, time).await?)
+        let log = &self.stores.ballots;
+        Ok(log.delete_round(&known.contest, time).await?)
     }
 }
 
 /// Removes deleted contests from all stores.
 pub(crate) struct ContestEraser {
     context: CoreContext,
-    rounds: RoundEraser,
+    rounds: Arc<RoundEraser>,
     lease: WorkLease,
     /// Starts the next check at once.
     due: Notify,
@@ -139,7 +125,7 @@ pub(crate) struct ContestEraser {
 }
 
 impl ContestEraser {
-    pub(crate) fn new(context: &CoreContext, rounds: &RoundEraser) -> Self {
+    pub(crate) fn new(context: &CoreContext, rounds: &Arc<RoundEraser>) -> Self {
         Self {
             context: context.clone(),
             rounds: rounds.clone(),
@@ -152,11 +138,8 @@ impl ContestEraser {
     /// Erases deleted contests until `shutdown`.
     pub(crate) async fn erase_regularly(&self, shutdown: &CancellationToken) {
         let checks = Periodic::every("contest_erasure", CHECK_INTERVAL).first_after(CHECK_INTERVAL);
-        checks
-            .retry_within(CHECK_INTERVAL)
-            .woken_by(&self.due)
-            .run(shutdown, || self.erase_due())
-            .await;
+        let checks = checks.retry_within(CHECK_INTERVAL).woken_by(&self.due);
+        checks.run(shutdown, || self.erase_due()).await;
     }
 
     /// Starts erasing, and waits until any replica has erased the deleted contests of this name.
@@ -175,17 +158,10 @@ impl ContestEraser {
         }
 
         log.write_snapshot_if_due().await?;
-        if catalog.has_deletions()
-            && self
-                .searched_at
-                .lock()
-                .is_none_or(|at| at.elapsed() >= SEARCH_INTERVAL)
-        {
-            self.lease
-                .hold(Box::pin(
-                    self.erase_records(|name| catalog.is_deleted(name)),
-                ))
-                .await?;
+        let age = self.searched_at.lock().map(|at| at.elapsed());
+        if catalog.has_deletions() && age.is_none_or(|age| age >= SEARCH_INTERVAL) {
+            let search = self.erase_records(|name| catalog.is_deleted(name));
+            self.lease.hold(Box::pin(search)).await?;
             *self.searched_at.lock() = Some(Instant::now());
         }
         Ok(())
@@ -195,7 +171,7 @@ impl ContestEraser {
     async fn finish_deletions(&self) -> anyhow::Result<()> {
         let log = &self.rounds.catalog.log;
         let mut propagated = Arc::<Catalog>::default();
-        let mut erased_rounds = Vec::new();
+        let mut erased = Vec::new();
 
         loop {
             let catalog = log.read().await?;
@@ -211,14 +187,11 @@ impl ContestEraser {
                 propagated = catalog.clone();
             }
 
-            let emptied = self
-                .erase_logs_in_turn(&catalog, &mut erased_rounds)
-                .await?;
+            let emptied = self.erase_logs_in_turn(&catalog, &mut erased).await?;
             if emptied.has_erasures() {
                 self.erase_remains(&emptied).await?;
-                let rounds = erased_rounds
-                    .extract_if(.., |name| emptied.awaits_erasure(name))
-                    .count();
+                let rounds = erased.extract_if(.., |name| emptied.awaits_erasure(name));
+                let rounds = rounds.count();
                 tracing::info!(rounds, "deleted contests erased");
             }
         }
@@ -232,20 +205,20 @@ impl ContestEraser {
         erased: &mut Vec<String>,
     ) -> Result<Catalog, StoreError> {
         let mut emptied = catalog.clone();
-        let rounds = self.rounds.stores.ballots.list_contests().await?;
+        let rounds = self.rounds.ledger_contests.list_contests().await?;
         let mut turns = HashMap::new();
 
         for round in &rounds {
-            if !emptied.awaits_erasure(&round.name) {
+            if !emptied.awaits_erasure(&round.contest) {
                 continue;
             }
-            let contest = strip_round(&round.name);
+            let contest = strip_round(&round.contest);
             let began = turns.entry(contest).or_insert_with(Instant::now);
             let time_left = TURN_TIME.saturating_sub(began.elapsed());
             if time_left.is_zero() || !self.rounds.erase_part(round, time_left).await? {
                 emptied.leave_out_erasure(contest);
             } else {
-                erased.push(round.name.clone());
+                erased.push(round.contest.clone());
             }
         }
         Ok(emptied)
@@ -253,17 +226,14 @@ impl ContestEraser {
 
     /// Erases everything else of the contests that await erasure in this catalog, and records that they are erased.
     async fn erase_remains(&self, catalog: &Catalog) -> anyhow::Result<()> {
-        self.rounds
-            .erase_postponed(|name| catalog.awaits_erasure(name))
+        let is_selected = |name: &str| catalog.awaits_erasure(name);
+        self.rounds.erase_postponed(is_selected).await?;
+        self.erase_records(is_selected).await?;
+
+        let (bus, records) = (&self.context.bus, &self.context.records);
+        bus.delete_dead_letters(&|letter| is_about_deleted(letter, catalog))
             .await?;
-        self.erase_records(|name| catalog.awaits_erasure(name))
-            .await?;
-        self.context
-            .bus
-            .delete_dead_letters(&|letter| is_about_deleted(letter, catalog))
-            .await?;
-        self.context
-            .records
+        records
             .edit_audit_log(&|entry| erase_detail(entry, catalog))
             .await?;
 
@@ -274,12 +244,8 @@ impl ContestEraser {
     /// Erases the deleted contests whose stored names are selected.
     async fn erase_records(&self, is_selected: impl Fn(&str) -> bool) -> anyhow::Result<()> {
         let all = self.context.contest_records();
-        for stored_name in all
-            .list_stored_names()
-            .await?
-            .iter()
-            .filter(|name| is_selected(name))
-        {
+        let stored_names = all.list_stored_names().await?;
+        for stored_name in stored_names.iter().filter(|name| is_selected(name)) {
             let Some((name, edition)) = parse_stored_name(stored_name) else {
                 continue;
             };
@@ -293,12 +259,7 @@ impl ContestEraser {
             for round in last.list_up_to() {
                 let name = round.name_log(stored_name);
                 self.context.records.delete_announced_end(&name).await?;
-                self.rounds
-                    .erase_round(&LedgerContest {
-                        name,
-                        generation: 1,
-                    })
-                    .await?;
+                self.rounds.erase_round(&CounterSet::first(&name)).await?;
             }
 
             records.erase_contest(name).await?;
@@ -318,10 +279,8 @@ fn erase_detail(entry: &mut AuditEntry, catalog: &Catalog) -> bool {
 
 /// Returns true for a batch of a deleted contest.
 fn is_about_deleted(letter: &DeadLetter, catalog: &Catalog) -> bool {
-    let body = (letter.kind == EVENT_TYPE)
-        .then(|| BASE64_STANDARD.decode(&letter.body).ok())
-        .flatten();
-    body.is_some_and(|body| {
-        Batch::decode(&body).is_ok_and(|batch| catalog.is_deleted(&batch.header.contest))
-    })
+    letter.kind == EVENT_TYPE
+        && BASE64_STANDARD.decode(&letter.body).is_ok_and(|body| {
+            Batch::decode(&body).is_ok_and(|batch| catalog.is_deleted(&batch.header.contest))
+        })
 }

@@ -7,12 +7,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use contests::{
-    round::strip_round,
-    seal::{FinalResult, Seal},
-};
+use contests::seal::Seal;
 use jiff::Timestamp;
-use task_records::ContestEnd;
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -42,13 +38,8 @@ pub(crate) struct Finalizer {
 impl Finalizer {
     /// Starts to make the standings with this version final, unless this process is doing so.
     pub(crate) fn start(self: &Arc<Self>, contest: &str, close: ContestClose, version: u64) {
-        let Ok(turn) = self
-            .rounds
-            .open(contest)
-            .finalizing
-            .clone()
-            .try_lock_owned()
-        else {
+        let lock = self.rounds.open(contest).finalizing.clone();
+        let Ok(turn) = lock.try_lock_owned() else {
             return;
         };
 
@@ -63,18 +54,8 @@ impl Finalizer {
 
     /// Waits a moment for the work that was started for a round.
     pub(crate) async fn wait(&self, contest: &str) {
-        if let Some(state) = self.rounds.find(contest) {
-            let _turn = timeout(FINALIZING_TIMEOUT, state.finalizing.lock()).await;
-        }
-    }
-
-    /// Has the end of a round announced, unless that is done.
-    pub(crate) fn note_end(&self, contest: &str, close: ContestClose, result: FinalResult) {
-        let end = ContestEnd {
-            closed: close.at,
-            batches: result.version,
-        };
-        self.announcer.note_end(strip_round(contest), contest, end);
+        let state = self.rounds.open(contest);
+        let _turn = timeout(FINALIZING_TIMEOUT, state.finalizing.lock()).await;
     }
 
     async fn finalize(
@@ -83,19 +64,17 @@ impl Finalizer {
         close: ContestClose,
         version: u64,
     ) -> Result<(), StoreError> {
-        let mut seal = self.seals.read_seal(contest, Duration::ZERO).await?;
+        let seals = &self.seals;
+        let mut seal = seals.read_seal(contest, Duration::ZERO).await?;
         if seal.as_ref().is_none_or(|seal| seal.acts != close.acts) {
             // A process that was paused must not replace the seal of a later close.
-            if self.seals.definitions.read_last_acts(contest).await? != close.acts {
+            if seals.definitions.read_last_acts(contest).await? != close.acts {
                 return Ok(());
             }
             // Batches that were late stay so, even if this clock is behind.
             let earlier = seal.as_ref().map_or(Timestamp::MIN, |earlier| earlier.at);
             let new = Seal::new(close.acts, Timestamp::now().max(earlier));
-            seal = self
-                .seals
-                .replace_seal(contest, seal.as_ref(), &new)
-                .await?;
+            seal = seals.replace_seal(contest, seal.as_ref(), &new).await?;
         }
         let Some(seal) = seal.filter(|seal| seal.acts == close.acts && seal.result.is_none())
         else {
@@ -103,7 +82,7 @@ impl Finalizer {
         };
         sleep(SEALING_TIME).await;
 
-        let audited = self.auditor.audit_since(contest, None).await?;
+        let audited = self.auditor.audit(contest).await?;
         let counts = self.counter_cache.read_counts(contest).await?.counts;
         if !audited.is_final(close)
             || counts.totals.batches < audited.audit.totals.batches
@@ -113,12 +92,9 @@ impl Finalizer {
         }
 
         let finished = seal.with_result(&audited.audit, version);
-        let stored = self
-            .seals
-            .replace_seal(contest, Some(&seal), &finished)
-            .await?;
+        let stored = seals.replace_seal(contest, Some(&seal), &finished).await?;
         if let Some(result) = stored.and_then(|stored| stored.result) {
-            self.note_end(contest, close, result);
+            self.announcer.note_end(contest, close, result);
         }
         Ok(())
     }

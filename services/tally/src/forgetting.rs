@@ -10,7 +10,7 @@ use audience::{Identity, name_voter};
 use bootstrap::{CoreContext, Periodic};
 use contest_records::PendingVoter;
 use contests::{
-    Definition,
+    Definition, Gate,
     api::ForgottenVoter,
     edition::parse_stored_name,
     forgetting::Forgetting,
@@ -46,19 +46,13 @@ pub(crate) struct VoterForgetter {
 impl VoterForgetter {
     /// Continues the work of processes that have crashed, until `shutdown`.
     pub(crate) async fn continue_regularly(&self, shutdown: &CancellationToken) {
-        Periodic::every("forgetting", SEARCH_INTERVAL)
-            .run(shutdown, || self.search_pending())
-            .await;
+        let searches = Periodic::every("forgetting", SEARCH_INTERVAL);
+        searches.run(shutdown, || self.search_pending()).await;
     }
 
     async fn search_pending(&self) -> anyhow::Result<()> {
-        if self
-            .definitions
-            .records
-            .list_pending_voters()
-            .await?
-            .is_empty()
-        {
+        let records = &self.definitions.records;
+        if records.list_pending_voters().await?.is_empty() {
             return Ok(());
         }
         self.lease.hold(Box::pin(self.finish_pending())).await
@@ -81,90 +75,83 @@ impl VoterForgetter {
         &self,
         wanted: &PendingVoter,
     ) -> anyhow::Result<Option<ForgottenVoter>> {
-        self.lease
-            .hold(Box::pin(self.finish_if_pending(wanted)))
-            .await
-    }
-
-    async fn finish_if_pending(
-        &self,
-        wanted: &PendingVoter,
-    ) -> anyhow::Result<Option<ForgottenVoter>> {
-        let all = self.definitions.records.list_pending_voters().await?;
-        match all
-            .iter()
-            .find(|pending| pending.contest == wanted.contest && pending.voter == wanted.voter)
-        {
-            Some(pending) => Ok(Some(self.finish_voter(pending).await?)),
-            None => Ok(None),
-        }
+        let finish_if_pending = async {
+            for pending in self.definitions.records.list_pending_voters().await? {
+                if pending.contest == wanted.contest && pending.voter == wanted.voter {
+                    return Ok(Some(self.finish_voter(&pending).await?));
+                }
+            }
+            Ok(None)
+        };
+        self.lease.hold(Box::pin(finish_if_pending)).await
     }
 
     async fn finish_voter(&self, pending: &PendingVoter) -> anyhow::Result<ForgottenVoter> {
         let mut forgotten = ForgottenVoter::default();
         if let Some((name, edition)) = parse_stored_name(&pending.contest) {
             self.definitions.forget_current(name);
-            let contest = self
-                .definitions
-                .read_current(name)
-                .await?
-                .filter(|contest| contest.gate.edition == edition);
-            if let Some(contest) = contest {
-                let revisions = self.definitions.read_revisions(&pending.contest).await?;
-                let revisions: Vec<&Definition> = revisions.iter().map(Arc::as_ref).collect();
-                let names = list_names(&contest.definition, &pending.voter);
-                let voter = Forgetting::new(&revisions, names, &pending.pseudonym);
-
-                self.close_if_withdrawn(&contest).await?;
-                for round in contest.gate.round.list_up_to() {
-                    let log_name = round.name_log(&pending.contest);
-                    let logged = self.stores.ballots.forget_voter(&log_name, &voter).await?;
-                    if logged > 0 {
-                        self.context
-                            .contest_records()
-                            .in_edition(edition)
-                            .mark_forgetful(name, round)
-                            .await?;
-                    }
-                    forgotten.logged += logged;
-                    if revisions.iter().any(|revision| revision.voters.corrections) {
-                        self.rewrite_ledger(&log_name, &voter, &pending.pseudonym)
-                            .await?;
-                    }
-                }
-
-                let bus = &*self.context.bus;
-                forgotten.dead = rewrite_dead_letters(bus, pending, &voter).await?;
-
-                // The name of a voter may also be in the note of somebody else, but an address names one person.
-                let named = Forgetting::of_hidden_text(&revisions, &pending.voter);
-                if !named.searched_fields.is_empty()
-                    && (forgotten.logged + forgotten.dead == 0 || pending.voter.contains('@'))
-                {
-                    for log_name in contest.list_log_names() {
-                        forgotten.by_hidden_text +=
-                            self.stores.ballots.forget_voter(&log_name, &named).await?;
-                    }
-                    forgotten.logged += forgotten.by_hidden_text;
-                    forgotten.dead += rewrite_dead_letters(bus, pending, &named).await?;
-                }
-
-                if forgotten.logged > 0 {
-                    let records = self.context.contest_records().in_edition(edition);
-                    records.erase_cast_digests(name).await?;
-                }
-
-                self.update_audit_log(name, pending, forgotten.logged)
-                    .await?;
-                forgotten.erased_fields = voter.erased_fields.into_iter().collect();
-                forgotten.counted_fields = voter.counted_fields.into_iter().collect();
+            let contest = self.definitions.read_current(name).await?;
+            if let Some(contest) = contest.filter(|contest| contest.gate.edition == edition) {
+                forgotten = self.remove_voter(&contest, pending).await?;
             }
         }
 
-        self.context
-            .contest_records()
-            .remove_pending_voter(pending)
+        let records = &self.definitions.records;
+        records.remove_pending_voter(pending).await?;
+        Ok(forgotten)
+    }
+
+    async fn remove_voter(
+        &self,
+        contest: &CurrentContest,
+        pending: &PendingVoter,
+    ) -> anyhow::Result<ForgottenVoter> {
+        let (name, log, bus) = (
+            &contest.definition.name,
+            &self.stores.ballots,
+            &*self.context.bus,
+        );
+        let records = self.definitions.records.in_edition(contest.gate.edition);
+        let revisions = self.definitions.read_revisions(contest).await?;
+        let revisions: Vec<&Definition> = revisions.iter().map(Arc::as_ref).collect();
+        let names = list_names(&contest.definition, &pending.voter);
+        let voter = Forgetting::new(&revisions, names, &pending.pseudonym);
+        self.close_if_withdrawn(contest).await?;
+
+        let mut forgotten = ForgottenVoter::default();
+        for round in contest.gate.round.list_up_to() {
+            let log_name = round.name_log(&pending.contest);
+            let logged = log.forget_voter(&log_name, &voter).await?;
+            if logged > 0 {
+                records.mark_forgetful(name, round).await?;
+            }
+            forgotten.logged += logged;
+            if revisions.iter().any(|revision| revision.voters.corrections) {
+                self.rewrite_ledger(&log_name, &voter, &pending.pseudonym)
+                    .await?;
+            }
+        }
+        forgotten.dead = rewrite_dead_letters(bus, pending, &voter).await?;
+
+        // The name of a voter may also be in the note of somebody else, but an address names one person.
+        let named = Forgetting::of_hidden_text(&revisions, &pending.voter);
+        if !named.searched_fields.is_empty()
+            && (forgotten.logged + forgotten.dead == 0 || pending.voter.contains('@'))
+        {
+            for log_name in contest.list_log_names() {
+                forgotten.by_hidden_text += log.forget_voter(&log_name, &named).await?;
+            }
+            forgotten.logged += forgotten.by_hidden_text;
+            forgotten.dead += rewrite_dead_letters(bus, pending, &named).await?;
+        }
+
+        if forgotten.logged > 0 {
+            records.erase_cast_digests(name).await?;
+        }
+        self.update_audit_log(name, pending, forgotten.logged)
             .await?;
+        forgotten.erased_fields = voter.erased_fields.into_iter().collect();
+        forgotten.counted_fields = voter.counted_fields.into_iter().collect();
         Ok(forgotten)
     }
 
@@ -172,26 +159,18 @@ impl VoterForgetter {
     async fn close_if_withdrawn(&self, contest: &CurrentContest) -> anyhow::Result<()> {
         let CurrentContest { definition, gate } = contest;
         let now = Timestamp::now();
-        if !definition.must_know_voters()
-            || gate.state_at(&definition.open, now) != ContestState::Withdrawn
-        {
+        if !definition.must_know_voters() || contest.find_state() != ContestState::Withdrawn {
             return Ok(());
         }
 
         // A command at the start of the schedule overrides that start.
         let start = definition.open.from.filter(|from| *from > now);
-        let steps: Vec<GateStep> = std::iter::once(now)
-            .chain(start)
-            .map(|at| GateStep { open: false, at })
-            .collect();
+        let close = |gate: &mut Gate| {
+            let mut times = std::iter::once(now).chain(start);
+            times.try_for_each(|at| gate.add_command(GateStep { open: false, at }, now))
+        };
         let records = self.definitions.records.in_edition(gate.edition);
-        records
-            .change_gate(&definition.name, |gate| {
-                steps
-                    .iter()
-                    .try_for_each(|step| gate.add_command(*step, now))
-            })
-            .await?;
+        records.change_gate(&definition.name, close).await?;
         Ok(())
     }
 
@@ -209,10 +188,8 @@ impl VoterForgetter {
                 self.stores.ballots.replace_increments(&entry).await?;
             }
             // Also if an earlier attempt has rewritten the entry.
-            has_voter |= entry
-                .increments
-                .iter()
-                .any(|increment| increment.key.contains(pseudonym));
+            let mut keys = entry.increments.iter().map(|increment| &increment.key);
+            has_voter |= keys.any(|key| key.contains(pseudonym));
         }
 
         if has_voter {
@@ -265,9 +242,8 @@ fn list_names(definition: &Definition, voter: &str) -> Vec<String> {
         if let Some(per) = rules.per {
             let field = &definition.fields[per];
             let choices = field.field_type.values().iter();
-            names.extend(
-                choices.map(|choice| name_voter(identity, Some(field.original_name(choice)))),
-            );
+            let choices = choices.map(|choice| field.original_name(choice));
+            names.extend(choices.map(|choice| name_voter(identity, Some(choice))));
         }
         names.push(name_voter(identity, None));
     }
@@ -278,19 +254,12 @@ fn list_names(definition: &Definition, voter: &str) -> Vec<String> {
 fn rename_struck_voter(entry: &mut AuditEntry, contest: &str, pending: &PendingVoter) -> bool {
     let is_strike = entry.subject == contest
         && ["contest.struck", "contest.restored"].contains(&entry.action.as_str());
-    if !is_strike {
-        return false;
-    }
-    let Some((subject, id)) = entry.detail.rsplit_once(", entry ") else {
+    let (true, Some((subject, id))) = (is_strike, entry.detail.rsplit_once(", entry ")) else {
         return false;
     };
 
-    let named = fold_case(
-        subject
-            .split_once(" of ")
-            .map_or("", |(_, named)| named)
-            .trim(),
-    );
+    let named = subject.split_once(" of ").map_or("", |(_, named)| named);
+    let named = fold_case(named.trim());
     let rest = named.strip_prefix(&fold_case(&pending.voter));
     if !rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(" for ")) {
         return false;

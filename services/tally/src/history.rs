@@ -1,7 +1,5 @@
 //! Records how standings change, for charts. The history is in memory only: it can be made again from the ledger.
 
-mod due_contests;
-
 use std::{
     borrow::Cow,
     collections::{HashMap, HashSet},
@@ -9,9 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::{Ledger, LedgerContest};
+use ballots::Ledger;
 use bootstrap::Periodic;
-use contests::round::strip_round;
 use contests::{
     ContestRevision, Definition, Standings,
     gate::ContestState,
@@ -25,19 +22,21 @@ use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use self::due_contests::DueContests;
 use crate::{
     StoreError,
     completeness::CountingProcesses,
     counter_cache::CounterCache,
     definitions::{CurrentContest, DefinitionCache},
     round_state::counters::CountsSum,
+    schedule::{RoundSchedule, find_last_use},
 };
 
 /// Pause between two samples. The current rate of ballots is the average over this time.
 const SAMPLE_PAUSE: Duration = Duration::from_secs(5);
 /// Interval that leaves this pause despite the jitter.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(5_560);
+/// Number of quiet contests that each sample reads. Counts may change without a batch, for example in a repair.
+const QUIET_CONTESTS: usize = 1;
 /// Maximum number of ledger entries from which a history is made when the process starts. They take about a second.
 const MAX_REPLAYED_ENTRIES: u64 = 20_000;
 /// Maximum number of counters for such a replay, which needs a second copy of them.
@@ -49,14 +48,14 @@ const SHOWN_PAUSES: i32 = 20;
 
 /// Records and keeps the histories of all contests.
 pub struct Histories {
-    ballots: Arc<dyn Ledger>,
-    definitions: Arc<DefinitionCache>,
-    counter_cache: Arc<CounterCache>,
-    processes: Arc<CountingProcesses>,
+    pub(crate) ballots: Arc<dyn Ledger>,
+    pub(crate) definitions: Arc<DefinitionCache>,
+    pub(crate) counter_cache: Arc<CounterCache>,
+    pub(crate) processes: Arc<CountingProcesses>,
     /// Each with the revision whose rows it shows.
-    by_contest: Mutex<HashMap<String, (ContestRevision, Arc<StandingsHistory>)>>,
+    pub(crate) by_contest: Mutex<HashMap<String, (ContestRevision, Arc<StandingsHistory>)>>,
     /// Contests that were redefined since their last sample.
-    redefined: Mutex<HashSet<String>>,
+    pub(crate) redefined: Mutex<HashSet<String>>,
 }
 
 /// Recorder of one contest.
@@ -76,7 +75,7 @@ struct RecordedContest {
 
 /// Takes samples of all contests until `shutdown`.
 pub async fn record_regularly(histories: &Histories, shutdown: CancellationToken) {
-    let state = tokio::sync::Mutex::new((HashMap::new(), DueContests::default()));
+    let state = tokio::sync::Mutex::new((HashMap::new(), RoundSchedule::default()));
     let samples = Periodic::every("standings_history", SAMPLE_INTERVAL).first_after(SAMPLE_PAUSE);
     samples
         .woken_by(&histories.definitions.catalog.needs_history)
@@ -88,22 +87,6 @@ pub async fn record_regularly(histories: &Histories, shutdown: CancellationToken
 }
 
 impl Histories {
-    pub(crate) fn new(
-        ballots: Arc<dyn Ledger>,
-        definitions: &Arc<DefinitionCache>,
-        counter_cache: &Arc<CounterCache>,
-        processes: &Arc<CountingProcesses>,
-    ) -> Self {
-        Self {
-            ballots,
-            definitions: definitions.clone(),
-            counter_cache: counter_cache.clone(),
-            processes: processes.clone(),
-            by_contest: Mutex::default(),
-            redefined: Mutex::default(),
-        }
-    }
-
     /// Returns the history of a contest. `None` if it has not counted a ballot, or the process has just started.
     pub(crate) fn find_history(
         &self,
@@ -126,50 +109,50 @@ impl Histories {
     async fn record_histories(
         &self,
         contests: &mut HashMap<String, RecordedContest>,
-        due: &mut DueContests,
+        due: &mut RoundSchedule,
     ) -> Result<(), StoreError> {
         let catalog = &self.definitions.catalog;
         catalog.log.read_once().await?;
-        let mut known = self.ballots.list_contests().await?;
-        known.retain(|contest| catalog.is_active(&contest.name));
+        let known = self.ballots.list_contests().await?;
         contests.retain(|name, _| catalog.is_active(name));
         self.by_contest
             .lock()
             .retain(|name, _| contests.contains_key(name));
 
         let began = Instant::now();
-        due.start_sample(&self.processes.read_reports().await?);
-        let rounds = known.len() as u64;
-
-        for LedgerContest { name, .. } in known {
-            let was_resting = !contests.contains_key(&name)
-                && catalog.log.last().find_rest(strip_round(&name)).is_some();
-            // Only contests that somebody looks at keep their turn however many there are.
-            let rivals = if catalog.is_in_use(&name) { 0 } else { rounds };
-            if !due.is_due(&name, rivals) && !was_resting && !self.redefined.lock().contains(&name)
-            {
-                // Nothing was counted until now, so the next rate is the average since this sample.
-                if let Some(quiet) = contests.get_mut(&name) {
-                    quiet.sampled = began;
-                }
-                continue;
-            }
-
-            // Continues after a contest that fails.
-            let again = self.record_history(&name, contests).await.unwrap_or_else(|error| {
-                tracing::debug!(%error, contest = name, "cannot record the history of a contest");
-                true
-            });
-            if again {
-                due.repeat(name);
+        self.processes.read_reports().await?;
+        let mut last_uses = HashMap::new();
+        for name in known.into_iter().map(|contest| contest.name) {
+            if catalog.is_active(&name) {
+                // One more sample, because a reported batch may still have been in flight.
+                let last_use = find_last_use(catalog, &self.processes, &name) + SAMPLE_PAUSE;
+                last_uses.insert(name, last_use);
             }
         }
 
+        let selected = due.take_due(&last_uses, QUIET_CONTESTS, Instant::now());
+        for (name, quiet) in contests.iter_mut() {
+            if !selected.contains(name) {
+                // Nothing was counted until now, so the next rate is the average since this sample.
+                quiet.sampled = began;
+            }
+        }
+
+        for name in selected {
+            // Continues after a contest that fails.
+            let again = self.record_history(&name, contests).await.unwrap_or_else(|error| {
+        tracing::debug!(%error, contest = name, "cannot record the history of a contest");
+        true
+    });
+            if again {
+                due.repeat(&name);
+            }
+        }
         Ok(())
     }
 
     /// Adds a sample if the counts changed. Returns true if the next sample must include the contest: its rate has to
-    /// return to zero, or its definition cannot be read now.
+    /// return to zero.
     async fn record_history(
         &self,
         name: &str,
@@ -178,9 +161,9 @@ impl Histories {
         let sum = self.counter_cache.read_counts(name).await?;
         let counts = &sum.counts;
         let is_redefined = self.redefined.lock().contains(name);
-        if let Some(same) = contests
-            .get_mut(name)
-            .filter(|last| last.counts.as_ptr() == Arc::as_ptr(counts) && !is_redefined)
+        if let Some(same) = contests.get_mut(name)
+            && same.counts.as_ptr() == Arc::as_ptr(counts)
+            && !is_redefined
         {
             same.sampled = Instant::now();
             if std::mem::take(&mut same.per_second) > 0.0 {
@@ -190,32 +173,22 @@ impl Histories {
         }
 
         // Read only after a change, because object storage charges for requests.
-        let current = match self.definitions.read_round(name).await {
-            Ok(current) => current,
-            Err(error) => {
-                tracing::debug!(%error, contest = name, "cannot read a contest for its history");
-                return Ok(true);
-            }
-        };
-        let Some(CurrentContest { definition, .. }) = current else {
+        let Some(CurrentContest { definition, .. }) = self.definitions.read_round(name).await?
+        else {
             return Ok(false);
         };
-        let board = definition
-            .tallies
-            .get(definition.board)
-            .map(|tally| tally.name.clone())
-            .unwrap_or_default();
+        let board = &definition.tallies[definition.board].name;
         self.redefined.lock().remove(name);
 
         // A replay shows earlier samples with today's names.
         let last = contests.remove(name).filter(|last| {
             let is_same_past = last.supplemented == counts.count_supplemented();
             let is_current = last.revision == definition.revision() && is_same_past;
-            last.board == board && (is_current || !can_replay(counts))
+            last.board == *board && (is_current || !can_replay(counts))
         });
         let contest = match last {
             Some(last) => last.add_sample(&definition, &sum),
-            None => self.start_history(name, board, &definition, &sum).await?,
+            None => self.start_history(name, &definition, &sum).await?,
         };
 
         self.publish_history(name, &contest);
@@ -226,9 +199,8 @@ impl Histories {
 
     fn publish_history(&self, name: &str, contest: &RecordedContest) {
         if let Some(history) = contest.recorder.history(contest.per_second) {
-            self.by_contest
-                .lock()
-                .insert(name.to_owned(), (contest.revision, Arc::new(history)));
+            let shown = (contest.revision, Arc::new(history));
+            self.by_contest.lock().insert(name.to_owned(), shown);
         }
     }
 
@@ -236,7 +208,6 @@ impl Histories {
     async fn start_history(
         &self,
         log_name: &str,
-        board: String,
         definition: &Arc<Definition>,
         sum: &CountsSum,
     ) -> Result<RecordedContest, StoreError> {
@@ -252,14 +223,13 @@ impl Histories {
             add_current_board(&mut recorder, time, definition, sum);
         }
 
-        let revision = definition.revision();
         Ok(RecordedContest {
             recorder,
             counts: Arc::downgrade(counts),
             counted: counts.totals.counted,
             supplemented: counts.count_supplemented(),
-            board,
-            revision,
+            board: definition.tallies[definition.board].name.clone(),
+            revision: definition.revision(),
             sampled: Instant::now(),
             per_second: 0.0,
         })
@@ -306,9 +276,9 @@ impl Histories {
                     counts.to_mut().deduct_struck(None);
                 }
                 let rankings = Rankings::with_index(definition, counts, Arc::clone(&index));
-                add_board(recorder, *latest, definition, |status, filter| {
-                    rankings.select(status, filter)
-                });
+                let status = StandingsStatus::new(ContestState::Open);
+                let standings = rankings.select(status, select_board(definition));
+                add_board(recorder, *latest, definition, &standings);
                 sampled_batches = sum.totals.batches;
             }
             if is_pause {
@@ -354,35 +324,23 @@ fn add_current_board(
     sum: &CountsSum,
 ) {
     let rankings = sum.rank(definition);
-    add_board(recorder, time, definition, |status, filter| {
-        rankings.select(status, filter)
-    });
+    let status = StandingsStatus::new(ContestState::Open);
+    let standings = rankings.select(status, select_board(definition));
+    add_board(recorder, time, definition, &standings);
 }
 
-/// Adds the first rows of the contest's board to the recorder.
-fn add_board(
-    recorder: &mut HistoryRecorder,
-    time: Timestamp,
-    definition: &Definition,
-    select: impl FnOnce(StandingsStatus, StandingsFilter<'_>) -> Standings,
-) {
-    let board = definition
-        .tallies
-        .get(definition.board)
-        .map(|tally| tally.name.as_str());
-    // A sample shows neither state nor version.
-    let status = StandingsStatus::new(ContestState::Open);
-    let filter = StandingsFilter {
-        tally: board,
+/// Selects the first rows of the contest's board.
+fn select_board(definition: &Definition) -> StandingsFilter<'_> {
+    StandingsFilter {
+        tally: Some(&definition.tallies[definition.board].name),
         top: Some(MAX_HISTORY_ROWS),
         ..StandingsFilter::default()
-    };
-    let standings = select(status, filter);
+    }
+}
 
-    let rows = standings
-        .tallies
-        .get(&standings.board)
-        .map(|ranking| ranking.rows.as_slice())
-        .unwrap_or_default();
-    recorder.add(time, standings.totals.counted, definition, rows);
+/// Adds a sample, which shows neither state nor version.
+fn add_board(recorder: &mut HistoryRecorder, time: Timestamp, of: &Definition, shown: &Standings) {
+    let board = shown.tallies.get(&shown.board);
+    let rows = board.map_or(&[][..], |ranking| &ranking.rows);
+    recorder.add(time, shown.totals.counted, of, rows);
 }

@@ -15,7 +15,8 @@ pub mod standings;
 pub mod strikes;
 
 use ::contests::Round;
-use bootstrap::HttpError;
+use axum::http::StatusCode;
+use bootstrap::{Caller, HttpError};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -23,6 +24,9 @@ use crate::{
     StoreError,
     definitions::{CurrentContest, DefinitionCache},
 };
+
+/// Detail of the error `not-final`.
+const STILL_COUNTING: &str = "the last ballots are still being counted; try again in a moment";
 
 /// Returns a contest's current definition and gate, or status 404.
 async fn find_contest(
@@ -52,13 +56,24 @@ pub struct RoundQuery {
     round: Option<Round>,
 }
 
-/// Reads a contest, and selects a round.
-async fn find_round(
+/// Returns a contest in its current round, if the caller may organize it.
+async fn find_managed(
     definitions: &DefinitionCache,
+    caller: &Caller,
     name: &str,
-    round: Option<Round>,
 ) -> Result<CurrentContest, HttpError> {
-    select_round(find_contest(definitions, name).await?, round)
+    caller.require_organizer()?;
+    let contest = find_contest(definitions, name).await?;
+    let owners = definitions.read_owners(&[name]).await?;
+    if !caller.may_manage(owners.by_name.get(name).map(|contest| &contest.tenant)) {
+        return Err(explain_foreign(name));
+    }
+    Ok(contest)
+}
+
+fn explain_foreign(name: &str) -> HttpError {
+    let detail = format!("the contest `{name}` does not belong to your tenant");
+    HttpError::new(StatusCode::FORBIDDEN, "foreign-contest", detail)
 }
 
 /// Returns a contest in one of its rounds, by default the current one, or status 404.
@@ -69,28 +84,24 @@ fn select_round(
     let name = contest.definition.name.clone();
     let current = contest.gate.round;
     let selected = contest.select_round(round.unwrap_or(current));
-    selected.ok_or_else(|| {
-        HttpError::not_found(format!(
-            "`{name}` has no such round; the current one is {current}"
-        ))
-    })
+    let detail = || format!("`{name}` has no such round; the current one is {current}");
+    selected.ok_or_else(|| HttpError::not_found(detail()))
 }
 
 /// Converts an error to status 503 and logs its cause.
-fn store_unavailable(error: impl Into<StoreError>) -> HttpError {
-    let error = error.into();
-    tracing::warn!(%error, "request failed: a store is unavailable");
-    match error {
-        StoreError::Ballots(error) if error.is_migrating() => HttpError::unavailable(
-            "the ballot log is being converted after an upgrade; votes count meanwhile, so try again in a few minutes",
-        ),
-        StoreError::Ballots(_) => {
-            HttpError::unavailable("the ballot log does not answer; try again")
-        }
-        StoreError::Counters(_) => HttpError::unavailable("the counters do not answer; try again"),
-        StoreError::Records(_) => HttpError::unavailable(
-            "the records of the contest cannot be read from object storage; try again",
-        ),
-        StoreError::Interrupted(_) => HttpError::unavailable(error.to_string()),
+impl From<StoreError> for HttpError {
+    fn from(error: StoreError) -> Self {
+        tracing::warn!(%error, "request failed: a store is unavailable");
+        Self::unavailable(match &error {
+            StoreError::Ballots(error) if error.is_migrating() => {
+                "the ballot log is being converted after an upgrade; votes count meanwhile, so try again in a few minutes"
+            }
+            StoreError::Ballots(_) => "the ballot log does not answer; try again",
+            StoreError::Counters(_) => "the counters do not answer; try again",
+            StoreError::Records(_) | StoreError::Unreadable(_) => {
+                "the records of the contest cannot be read from object storage; try again"
+            }
+            StoreError::Interrupted(reason) => reason,
+        })
     }
 }

@@ -69,10 +69,8 @@ struct Key<'a> {
 
 impl<'a> Key<'a> {
     fn new(text: &'a str) -> Self {
-        Self {
-            text,
-            digest: KeyDigest::of(text),
-        }
+        let digest = KeyDigest::of(text);
+        Self { text, digest }
     }
 }
 
@@ -85,11 +83,11 @@ impl RegisteredKeys {
 
     /// Returns true if a key is registered in any spelling.
     fn contains(&self, key: &Key<'_>) -> bool {
-        self.digests.contains(&key.digest.shorten())
-            || stored_spellings(key.text)
+        let has = |digest: KeyDigest| self.digests.contains(&digest.shorten());
+        has(key.digest)
+            || stored_spellings(key.text)[1..]
                 .iter()
-                .skip(1)
-                .any(|spelling| self.digests.contains(&KeyDigest::of(spelling).shorten()))
+                .any(|other| has(KeyDigest::of(other)))
     }
 
     /// Returns true if the keys of a full tally need not be read again yet.
@@ -117,20 +115,14 @@ impl KeyLimits {
             return Ok(());
         }
 
-        let sizes = entry
-            .increments
-            .iter()
-            .map(|one| one.tally.len() + one.key.len() + INCREMENT_BYTES);
+        let increments = entry.increments.iter();
+        let sizes = increments.map(|one| one.tally.len() + one.key.len() + INCREMENT_BYTES);
         let is_too_large = sizes.sum::<usize>() > MAX_ENTRY_BYTES;
         let share = is_too_large.then(|| MAX_ENTRY_BYTES / definition.tallies.len());
 
         // A tally without fields has a single key, so no limit is too low for it.
         let mut amount = 0;
-        for tally in definition
-            .tallies
-            .iter()
-            .filter(|tally| !tally.by.is_empty())
-        {
+        for tally in definition.tallies.iter().filter(|one| !one.by.is_empty()) {
             let max_keys = if definition.can_overflow(tally) {
                 tally.max_keys
             } else {
@@ -142,10 +134,8 @@ impl KeyLimits {
             let postponed = keys.split_off(count_fitting(tally, &keys, share));
 
             let mut new = Vec::from_iter(keys.into_iter().map(Key::new));
-            amount += self
-                .add_rows(&entry.contest, tally, max_keys, &mut new)
-                .await?
-                .cast_signed();
+            let added = self.add_rows(&entry.contest, tally, max_keys, &mut new);
+            amount += added.await?.cast_signed();
 
             // A lower limit than the real one makes a recount follow.
             let limit = if postponed.is_empty() {
@@ -189,11 +179,8 @@ impl KeyLimits {
 
         // A process that has just started learns the size of the tally here.
         if registered.next == 0 {
-            let known = self
-                .registry
-                .register_keys(contest, &tally.name, 0, &[])
-                .await?;
-            registered.add(known);
+            let known = self.registry.register_keys(contest, &tally.name, 0, &[]);
+            registered.add(known.await?);
         }
         let mut room = None;
         if max_keys.min(registered.digests.len() + new.len()) > FREE_ROWS {
@@ -232,12 +219,7 @@ impl KeyLimits {
 
     fn find_registered(&self, contest: &str, tally: &str) -> SharedKeys {
         let state = self.rounds.open(contest);
-        state
-            .keys
-            .lock()
-            .entry(tally.to_owned())
-            .or_default()
-            .clone()
+        Arc::clone(state.keys.lock().entry(tally.to_owned()).or_default())
     }
 
     /// Registers keys until the tally has `max_keys`, and leaves only those in `new` that do not fit. Returns those that
@@ -269,10 +251,8 @@ impl KeyLimits {
 
             // If another process registered keys first, these are in `added` too, and the loop tries the rest again.
             if free > 0 {
-                let same = new
-                    .iter()
-                    .zip(&added)
-                    .take_while(|(key, added)| key.digest == **added);
+                let pairs = new.iter().zip(&added);
+                let same = pairs.take_while(|(key, added)| key.digest == **added);
                 own.extend((next..).zip(same.map(|(key, _)| key.text)));
             }
             registered.add(added);
@@ -283,9 +263,7 @@ impl KeyLimits {
             } else if registered.next == next {
                 // The next attempt reads all keys, in case this one has a lower number.
                 *registered = RegisteredKeys::default();
-                return Err(Error(
-                    "a newly registered key cannot be read yet".to_owned(),
-                ));
+                return Err(Error("a registered key cannot be read yet".to_owned()));
             }
         }
     }

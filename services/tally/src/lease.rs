@@ -37,11 +37,8 @@ impl WorkLease {
         work: BoxFuture<'_, anyhow::Result<T>>,
     ) -> anyhow::Result<T> {
         let holder = self.holder.lock().await;
-        while !self
-            .ballots
-            .set_lease(self.name, *holder, LEASE_TIME)
-            .await?
-        {
+        let set_lease = |time| self.ballots.set_lease(self.name, *holder, time);
+        while !set_lease(LEASE_TIME).await? {
             sleep(ATTEMPT_PAUSE).await;
         }
 
@@ -51,10 +48,7 @@ impl WorkLease {
         };
 
         // After a failure, the lease ends by itself.
-        let _ = self
-            .ballots
-            .set_lease(self.name, *holder, Duration::ZERO)
-            .await;
+        let _ = set_lease(Duration::ZERO).await;
         result
     }
 

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::{Error, Ledger, LedgerContest};
+use ballots::{Error, Ledger};
 use counters::CounterSet;
 use parking_lot::Mutex;
 
@@ -19,8 +19,8 @@ pub const MAX_CACHE_AGE: Duration = Duration::from_secs(1);
 /// Cached contests of the ledger.
 pub struct LedgerContestCache {
     ledger: Arc<dyn Ledger>,
-    /// Generations as last read, by contest.
-    generations: Mutex<HashMap<String, u32>>,
+    /// Counters as last read, by contest.
+    sets: Mutex<HashMap<String, CounterSet>>,
     /// Time of that read.
     read_at: Mutex<Option<Instant>>,
 }
@@ -29,29 +29,33 @@ impl LedgerContestCache {
     pub(crate) fn new(ledger: Arc<dyn Ledger>) -> Self {
         Self {
             ledger,
-            generations: Mutex::default(),
+            sets: Mutex::default(),
             read_at: Mutex::default(),
         }
     }
 
-    /// Reads all contests again.
-    pub(crate) async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error> {
-        let contests = self.ledger.list_contests().await?;
-        let generations = contests
+    /// Reads the current counters of all contests again.
+    pub(crate) async fn list_contests(&self) -> Result<Vec<CounterSet>, Error> {
+        let mut sets = Vec::new();
+        for known in self.ledger.list_contests().await? {
+            sets.push(CounterSet {
+                contest: known.name,
+                generation: known.generation,
+            });
+        }
+
+        *self.sets.lock() = sets
             .iter()
-            .map(|known| (known.name.clone(), known.generation));
-        *self.generations.lock() = generations.collect();
+            .map(|set| (set.contest.clone(), set.clone()))
+            .collect();
         *self.read_at.lock() = Some(Instant::now());
-        Ok(contests)
+        Ok(sets)
     }
 
     /// Returns the current counters of a contest; `None` if it has no entries.
     pub(crate) async fn find_counters(&self, contest: &str) -> Result<Option<CounterSet>, Error> {
-        if self
-            .read_at
-            .lock()
-            .is_none_or(|at| at.elapsed() >= MAX_CACHE_AGE)
-        {
+        let age = self.read_at.lock().map(|at| at.elapsed());
+        if age.is_none_or(|age| age >= MAX_CACHE_AGE) {
             self.list_contests().await?;
         }
         Ok(self.find_cached(contest))
@@ -62,13 +66,8 @@ impl LedgerContestCache {
         if self.find_cached(contest).is_none() {
             self.list_contests().await?;
         }
-        Ok(self
-            .find_counters(contest)
-            .await?
-            .unwrap_or_else(|| CounterSet {
-                contest: contest.to_owned(),
-                generation: 1,
-            }))
+        let found = self.find_counters(contest).await?;
+        Ok(found.unwrap_or_else(|| CounterSet::first(contest)))
     }
 
     /// Like [`Self::find_counters`], but falls back to the last answer if the ledger does not answer. Only for reading.
@@ -83,9 +82,6 @@ impl LedgerContestCache {
     }
 
     fn find_cached(&self, contest: &str) -> Option<CounterSet> {
-        Some(CounterSet {
-            contest: contest.to_owned(),
-            generation: *self.generations.lock().get(contest)?,
-        })
+        self.sets.lock().get(contest).cloned()
     }
 }

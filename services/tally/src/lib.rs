@@ -41,6 +41,7 @@ mod repair;
 mod replacements;
 mod resting;
 mod round_state;
+mod schedule;
 mod seals;
 mod standings;
 mod stores;
@@ -52,6 +53,7 @@ mod verify;
 
 use std::{
     net::SocketAddr,
+    ops::Deref,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -65,6 +67,7 @@ use contests::{
 };
 use counters::CounterStore;
 use messaging::topology::ballot_groups;
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, watch},
     task::JoinSet,
@@ -72,7 +75,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-pub use batch_counter::{BatchCounter, CountError, DeliveredBatch, EntryResult, RoundError};
+pub use batch_counter::{BatchCounter, CountError, DeliveredBatch, EntryResult};
 pub use batch_handler::BatchHandler;
 pub use error::StoreError;
 pub use http::audience::audience_routes;
@@ -83,9 +86,9 @@ use crate::{
     announcer::EndAnnouncer,
     audit::Auditor,
     catch_up::CatchUp,
-    completeness::{CompletenessProver, CountingProcesses, InFlightTracker, ReportPublisher},
+    completeness::{CompletenessProver, CountingProcesses, ReportPublisher},
     counter_cache::CounterCache,
-    definitions::DefinitionCache,
+    definitions::{CurrentContest, DefinitionCache},
     erasure::{ContestEraser, RoundEraser},
     finalizer::Finalizer,
     forgetting::VoterForgetter,
@@ -142,10 +145,18 @@ pub struct Stores {
 #[derive(Clone)]
 pub struct TallyService(Arc<ServiceParts>);
 
-struct ServiceParts {
+impl Deref for TallyService {
+    type Target = ServiceParts;
+
+    fn deref(&self) -> &ServiceParts {
+        &self.0
+    }
+}
+
+/// The parts of a [`TallyService`], for its HTTP handlers.
+pub struct ServiceParts {
     context: CoreContext,
     stores: Stores,
-    in_flight: Arc<InFlightTracker>,
     report_publisher: ReportPublisher,
     definitions: Arc<DefinitionCache>,
     rounds: Arc<RoundStates>,
@@ -154,7 +165,7 @@ struct ServiceParts {
     sweeper: Sweeper,
     repairer: Arc<Repairer>,
     eraser: ContestEraser,
-    forgetter: Arc<VoterForgetter>,
+    forgetter: VoterForgetter,
     verifier: ContestVerifier,
     verdicts: VerdictReader,
     hidden_reads: http::log::HiddenReads,
@@ -177,7 +188,12 @@ impl TallyService {
         let definitions = Arc::new(DefinitionCache::new(&context.contest_records()));
         let rounds = Arc::new(RoundStates::default());
         let ledger_contests = Arc::new(LedgerContestCache::new(ballots.clone()));
-        let eraser = RoundEraser::new(&stores, &definitions.catalog);
+        let eraser = Arc::new(RoundEraser {
+            stores: stores.clone(),
+            catalog: definitions.catalog.clone(),
+            ledger_contests: ledger_contests.clone(),
+            postponed: Mutex::default(),
+        });
         let repairer = Arc::new(Repairer {
             stores: stores.clone(),
             ledger_contests: ledger_contests.clone(),
@@ -191,27 +207,19 @@ impl TallyService {
             rounds: rounds.clone(),
         });
 
-        let in_flight = Arc::new(InFlightTracker::default());
-        let processes = Arc::new(CountingProcesses::new(
-            ballots.clone(),
-            bus,
-            &in_flight,
-            gone_after,
-        ));
-        let prover = CompletenessProver::new(bus, &in_flight, &processes);
+        let processes = Arc::new(CountingProcesses::new(ballots.clone(), bus, gone_after));
         let seals = Arc::new(Seals {
             ledger: ballots.clone(),
             definitions: definitions.clone(),
             rounds: rounds.clone(),
         });
-        let auditor = Arc::new(Auditor::new(
-            ballots,
-            context.contest_records(),
-            &definitions,
-            &seals,
-            prover,
-            &rounds,
-        ));
+        let auditor = Arc::new(Auditor {
+            ballots: ballots.clone(),
+            definitions: definitions.clone(),
+            seals: seals.clone(),
+            prover: CompletenessProver::new(&processes),
+            rounds: rounds.clone(),
+        });
 
         let batch_counter = BatchCounter {
             stores: stores.clone(),
@@ -226,7 +234,7 @@ impl TallyService {
                     ledger_contests: ledger_contests.clone(),
                     definitions: definitions.clone(),
                     max_bytes: i64::from(config.tenant_row_megabytes) * 1_000_000,
-                    by_tenant: parking_lot::Mutex::default(),
+                    by_tenant: Mutex::default(),
                 },
                 rounds: rounds.clone(),
             }),
@@ -235,12 +243,14 @@ impl TallyService {
             rounds: rounds.clone(),
         };
 
-        let histories = Arc::new(Histories::new(
-            ballots.clone(),
-            &definitions,
-            &counter_cache,
-            &processes,
-        ));
+        let histories = Arc::new(Histories {
+            ballots: ballots.clone(),
+            definitions: definitions.clone(),
+            counter_cache: counter_cache.clone(),
+            processes: processes.clone(),
+            by_contest: Mutex::default(),
+            redefined: Mutex::default(),
+        });
         let standings = Arc::new(StandingsReader {
             definitions: definitions.clone(),
             counter_cache: counter_cache.clone(),
@@ -255,26 +265,24 @@ impl TallyService {
             seals,
             catch_up: Arc::new(CatchUp::new(&batch_counter, &context.stopping)),
         });
-        let standings_cache = Arc::new(StandingsCache::new(&definitions, &standings, &histories));
+        let standings_cache = Arc::new(StandingsCache::new(&standings, &histories));
 
         Self(Arc::new(ServiceParts {
             context: context.clone(),
             hidden_reads: http::log::HiddenReads::default(),
             report_publisher: ReportPublisher {
                 ballots: ballots.clone(),
-                bus: bus.clone(),
-                in_flight: in_flight.clone(),
                 processes: processes.clone(),
             },
             batch_counter,
             eraser: ContestEraser::new(context, &eraser),
-            forgetter: Arc::new(VoterForgetter {
+            forgetter: VoterForgetter {
                 context: context.clone(),
                 stores: stores.clone(),
                 definitions: definitions.clone(),
                 repairer: repairer.clone(),
                 lease: WorkLease::new(ballots.clone(), "forgetting"),
-            }),
+            },
             sweeper: Sweeper::new(&definitions, &repairer, &processes),
             verifier: ContestVerifier {
                 stores: stores.clone(),
@@ -286,7 +294,6 @@ impl TallyService {
             },
             regular_audits: RegularAudits {
                 ballots: ballots.clone(),
-                records: context.contest_records(),
                 definitions: definitions.clone(),
                 auditor: auditor.clone(),
                 standings: standings.clone(),
@@ -297,7 +304,7 @@ impl TallyService {
                     standings: standings.clone(),
                 },
                 due: Notify::new(),
-                stored: parking_lot::Mutex::default(),
+                stored: Mutex::default(),
             },
             shared_streams: Arc::new(SharedStreams::new(
                 &standings_cache,
@@ -314,7 +321,6 @@ impl TallyService {
             stores,
             counter_cache,
             rounds,
-            in_flight,
             definitions,
             repairer,
             auditor,
@@ -326,52 +332,50 @@ impl TallyService {
 
     /// Adds log and counters to the readiness checks.
     pub fn add_readiness_checks(&self) {
-        let log = self.0.stores.ballots.clone();
-        let counters = self.0.stores.counters.clone();
-        let readiness = &self.0.context.readiness;
+        let Stores { ballots, counters } = &self.stores;
+        let readiness = &self.context.readiness;
 
+        let log = ballots.clone();
         readiness.add_check("log", move || {
             let log = log.clone();
             async move { log.check_ready().await.map_err(|e| e.to_string()) }
         });
+        let tallies = counters.clone();
         readiness.add_check("tallies", move || {
-            let counters = counters.clone();
-            async move { counters.check_ready().await.map_err(|e| e.to_string()) }
+            let tallies = tallies.clone();
+            async move { tallies.check_ready().await.map_err(|e| e.to_string()) }
         });
 
-        let stores = self.0.stores.clone();
+        let log = ballots.clone();
         readiness.add_write_check("log", move || {
-            let log = stores.ballots.clone();
+            let log = log.clone();
             async move { log.find_write_refusal().await }
         });
-        let stores = self.0.stores.clone();
+        let tallies = counters.clone();
         readiness.add_write_check("tallies", move || {
-            let counters = stores.counters.clone();
-            async move { counters.find_write_refusal().await }
+            let tallies = tallies.clone();
+            async move { tallies.find_write_refusal().await }
         });
     }
 
     /// Makes addresses for phones follow that of `marea up --share`.
     pub fn share_at(&self, address: watch::Receiver<SharedAddress>) {
-        self.0.shared_address.get_or_init(|| address);
+        self.shared_address.get_or_init(|| address);
     }
 
     fn find_shared_address(&self) -> Option<SharedAddress> {
-        self.0
-            .shared_address
-            .get()
-            .map(|address| address.borrow().clone())
+        Some(self.shared_address.get()?.borrow().clone())
     }
 
     /// Returns the address at which phones reach Marea, if it is known.
     fn find_public_url(&self) -> Option<String> {
         let shared = self.find_shared_address().map(|address| address.url);
-        shared.or_else(|| self.0.context.platform.find_public_url().map(str::to_owned))
+        shared.or_else(|| self.context.platform.find_public_url().map(str::to_owned))
     }
 
     /// Returns a counter that uses the stores and caches of this service.
     pub fn batch_counter(&self) -> BatchCounter {
-        self.0.batch_counter.clone()
+        self.batch_counter.clone()
     }
 
     /// Returns the data of a contest's standings, at most 25 ms old.
@@ -380,50 +384,44 @@ impl TallyService {
         definition: Arc<Definition>,
         gate: &Gate,
     ) -> Result<StandingsData, StoreError> {
-        self.0.standings.read_standings_data(definition, gate).await
+        let gate = gate.clone();
+        let contest = CurrentContest { definition, gate };
+        self.standings.read_standings_data(&contest).await
     }
 
     /// Audits a contest's current state.
     pub async fn audit(&self, contest: &str) -> Result<Audit, StoreError> {
-        self.0.auditor.audit(contest).await
-    }
-
-    /// Counts a round's lost batches, or frees their ids and places, because their loss is being accepted.
-    pub async fn resolve_lost(&self, contest: &str) -> Result<(), StoreError> {
-        let counter = &self.0.batch_counter;
-        counter.resolve_lost(contest, &self.0.auditor).await
+        Ok(self.auditor.audit(contest).await?.audit.clone())
     }
 
     /// Runs the regular audits once. They repeat only the audits of contests that may have changed.
     pub async fn audit_all(&self) -> Result<(), StoreError> {
-        self.0.regular_audits.audit_all().await.map(drop)
+        self.regular_audits.audit_all().await.map(drop)
     }
 
     /// Compares ledger, log and counters, repeatedly while ballots arrive. For `expires`, see [`VerifyResult`].
     pub async fn verify(&self, contest: &str, expires: bool) -> Result<VerifyResult, StoreError> {
-        self.0.verifier.verify(contest, expires).await
+        self.verifier.verify(contest, expires).await
     }
 
     /// Rebuilds the counters from the whole ledger, or waits for a running rebuild in this process. Then counts the
     /// earlier ballots that tallies lack. Each step continues even if all callers stop waiting.
     pub async fn rebuild(&self, contest: &str) -> Result<RebuildResult, StoreError> {
-        let rebuilt = self.0.repairer.rebuild(contest).await?;
-        if let Some(contest) = self.0.definitions.read_round(contest).await? {
-            self.0.standings.catch_up.complete_round(&contest).await?;
+        let rebuilt = self.repairer.rebuild(contest).await?;
+        if let Some(contest) = self.definitions.read_round(contest).await? {
+            self.standings.catch_up.complete_round(&contest).await?;
         }
         Ok(rebuilt)
     }
 
     /// Sweeps all contests once; those that rest only `after_loss`.
     pub async fn sweep(&self, after_loss: bool) -> Result<RepairResult, StoreError> {
-        self.0
-            .sweeper
-            .sweep(if after_loss {
-                SweepScope::AfterLoss
-            } else {
-                SweepScope::All
-            })
-            .await
+        let scope = if after_loss {
+            SweepScope::AfterLoss
+        } else {
+            SweepScope::All
+        };
+        self.sweeper.sweep(scope).await
     }
 }
 
@@ -441,31 +439,24 @@ async fn free_memory_regularly(parts: &ServiceParts) {
 
 /// Returns the HTTP routes, for a separate server or a shared one.
 pub fn routes(tally: &TallyService) -> OpenApiRouter {
+    use http::{admin, contests, deletion, file_casts, log, organizers, standings, strikes};
+    let orphans = axum::middleware::from_fn_with_state(tally.clone(), http::orphans::hide_orphans);
     OpenApiRouter::new()
-        .routes(routes!(http::contests::list_contests))
-        .routes(routes!(http::contests::show_contest))
-        .routes(routes!(http::standings::show_standings))
-        .routes(routes!(http::log::list_ballots))
-        .routes(routes!(
-            http::file_casts::list_casts,
-            http::file_casts::put_cast
-        ))
-        .routes(routes!(http::contests::audit_contest))
-        .routes(routes!(http::organizers::show_jury))
-        .routes(routes!(http::strikes::show_strike_state))
-        .routes(routes!(http::organizers::put_reveal))
-        .routes(routes!(http::organizers::put_loss))
-        .routes(routes!(http::admin::verify_contest))
-        .routes(routes!(http::admin::rebuild_contest))
-        .routes(routes!(
-            http::deletion::plan_deletion,
-            http::deletion::delete_contest
-        ))
-        .routes(routes!(http::deletion::forget_voter))
-        .route_layer(axum::middleware::from_fn_with_state(
-            tally.clone(),
-            http::orphans::hide_orphans,
-        ))
+        .routes(routes!(contests::list_contests))
+        .routes(routes!(contests::show_contest))
+        .routes(routes!(standings::show_standings))
+        .routes(routes!(log::list_ballots))
+        .routes(routes!(file_casts::list_casts, file_casts::put_cast))
+        .routes(routes!(contests::audit_contest))
+        .routes(routes!(organizers::show_jury))
+        .routes(routes!(strikes::show_strike_state))
+        .routes(routes!(organizers::put_reveal))
+        .routes(routes!(organizers::put_loss))
+        .routes(routes!(admin::verify_contest))
+        .routes(routes!(admin::rebuild_contest))
+        .routes(routes!(deletion::plan_deletion, deletion::delete_contest))
+        .routes(routes!(deletion::forget_voter))
+        .route_layer(orphans)
         .with_state(tally.clone())
         .merge(audience_routes(tally).into())
 }
@@ -488,16 +479,13 @@ pub async fn run(
         let Some(address) = config.listen else {
             return anyhow::Ok(());
         };
-        let listener = listen(&context, address)
-            .await
-            .with_context(|| format!("cannot listen on {address}"))?;
-        serve(
-            listener,
+        let listener = listen(&context, address).await;
+        let listener = listener.with_context(|| format!("cannot listen on {address}"))?;
+        let (app, max_age) = (
             app(&context, routes(&tally)),
             context.platform.max_connection_age(),
-            shutdown.clone(),
-        )
-        .await;
+        );
+        serve(listener, app, max_age, shutdown.clone()).await;
         Ok(())
     };
 
@@ -515,17 +503,15 @@ pub async fn run(
 pub fn create_batch_handlers(
     tally: &TallyService,
 ) -> (Vec<BatchHandler>, impl Future<Output = ()> + use<>) {
-    batch_handler::create_handlers(tally.batch_counter(), &tally.0.in_flight)
+    let in_flight = &tally.report_publisher.processes.in_flight;
+    batch_handler::create_handlers(tally.batch_counter(), in_flight)
 }
 
 /// Consumes all groups of queues, sweeps and audits until `shutdown`, then finishes running work.
 pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: CancellationToken) {
     let parts = &tally.0;
-    let sweeping = sweep::sweep_regularly(
-        &parts.sweeper,
-        Duration::from_secs(config.sweep_seconds),
-        shutdown.clone(),
-    );
+    let interval = Duration::from_secs(config.sweep_seconds);
+    let sweeping = sweep::sweep_regularly(&parts.sweeper, interval, shutdown.clone());
     let auditing = Box::pin(parts.regular_audits.audit_regularly(shutdown.clone()));
     let recording = history::record_regularly(&parts.histories, shutdown.clone());
     let following = Box::pin(shutdown.run_until_cancelled(async {
@@ -545,19 +531,12 @@ pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: Cance
 
     let finished = CancellationToken::new();
     let working = async {
-        tokio::join!(
-            consume_batches(tally, &shutdown),
-            sweeping,
-            auditing,
-            recording,
-            following
-        );
+        let consuming = consume_batches(tally, &shutdown);
+        tokio::join!(consuming, sweeping, auditing, recording, following);
         finished.cancel();
     };
-    tokio::join!(
-        working,
-        parts.report_publisher.publish_reports(finished.clone())
-    );
+    let reporting = parts.report_publisher.publish_reports(finished.clone());
+    tokio::join!(working, reporting);
 }
 
 /// Uses tasks of its own. Otherwise, each batch would wake all other work, and pass between threads several times.
@@ -567,7 +546,7 @@ async fn consume_batches(tally: &TallyService, shutdown: &CancellationToken) {
     tasks.spawn(running_rounds);
 
     for (group, handler) in ballot_groups().zip(handlers) {
-        let bus = tally.0.context.bus.clone();
+        let bus = tally.context.bus.clone();
         let shutdown = shutdown.clone();
         tasks.spawn(async move { bus.consume(group, Arc::new(handler), shutdown).await });
     }

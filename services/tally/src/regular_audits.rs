@@ -2,15 +2,15 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fmt::Display,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use ballots::Ledger;
 use bootstrap::Periodic;
-use contest_records::{AcceptedListing, ContestRecords, CountSource};
+use contest_records::{AcceptedListing, CountSource};
 use contests::{definition::RESERVED_NAME, round::strip_round};
-use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -42,7 +42,6 @@ const LOG_TARGET: &str = "tally::audit";
 /// Runs the audits that nobody requests.
 pub struct RegularAudits {
     pub(crate) ballots: Arc<dyn Ledger>,
-    pub(crate) records: ContestRecords,
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) auditor: Arc<Auditor>,
     pub(crate) standings: Arc<StandingsReader>,
@@ -92,89 +91,60 @@ impl RegularAudits {
         let asked = Instant::now();
         let catalog = &self.definitions.catalog;
         let organized = catalog.read_recent().await?;
-        let in_ledger = self
-            .ballots
-            .list_contests()
-            .await?
-            .into_iter()
-            .map(|contest| contest.name)
-            .collect();
+        let in_ledger = self.ballots.list_contests().await?;
+        let in_ledger = in_ledger.into_iter().map(|contest| contest.name).collect();
         let (stored, mut listing) = self.list_stored(&in_ledger).await?;
-        let StoredContests {
-            rounds: mut counted,
-            mut contests,
-            count_pages,
-            ..
-        } = stored;
+        let (mut counted, mut contests) = (stored.rounds, stored.contests);
         counted.extend(in_ledger);
         counted.retain(|name| catalog.is_active(name));
         // Stored ledgers may have empty entries under this name.
         counted.remove(RESERVED_NAME);
 
-        if listing.is_none() && counted.len() > count_pages {
-            listing = Some(self.records.list_accepted().await?);
+        if listing.is_none() && counted.len() > stored.count_pages {
+            listing = Some(self.definitions.records.list_accepted().await?);
         }
 
-        let mut is_conclusive = true;
+        // Each step continues after a contest that fails.
+        let (listing, mut is_conclusive) = (listing.as_ref(), true);
         for (name, reuse) in self.plan_audits(&counted) {
-            match self
-                .auditor
-                .update_audit(name, Some(asked), listing.as_ref(), reuse)
-                .await
-            {
-                Ok(audited) => {
-                    is_conclusive &= audited.is_proven || audited.audit.in_flight.at_least == 0;
-                    self.store_counts(name, &audited).await;
-                    if let Err(error) = self
-                        .standings
-                        .catch_up
-                        .check_if_changed(name, audited.audit.totals.batches)
-                        .await
-                    {
-                        tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not check for late tallies");
-                    }
-                    self.check_final(name, asked, listing.as_ref()).await;
-                }
-                // Continues after a contest that cannot be read.
-                Err(error) => {
-                    tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not audit a contest")
-                }
-            }
+            let audited = self.auditor.update_audit(name, Some(asked), listing, reuse);
+            let Some(audited) = log_failure(audited.await, name, "audit a contest") else {
+                continue;
+            };
+            is_conclusive &= audited.is_proven || audited.audit.in_flight.at_least == 0;
+
+            let stored = self.store_counts(name, &audited).await;
+            log_failure(stored, name, "store a count of the ledger");
+            let batches = audited.audit.totals.batches;
+            let checked = self.standings.catch_up.check_if_changed(name, batches);
+            log_failure(checked.await, name, "check for late tallies");
+            let checked = self.check_final(name, asked, listing).await;
+            log_failure(checked, name, "find out whether a contest is final");
         }
 
         // A contest without ballots is not in the ledger, but becomes final too. One that is already final is checked
         // again: a new definition or a command may have opened it or changed its close, and only its records show that.
-        contests.extend(
-            organized
-                .by_name
-                .keys()
-                .map(|name| organized.find_edition(name).qualify(name)),
-        );
-        let active = contests
-            .iter()
-            .filter(|name| catalog.is_active(name))
-            .chain(&counted);
-        let active: BTreeSet<&str> = active.map(|name| strip_round(name)).collect();
+        let names = organized.by_name.keys();
+        contests.extend(names.map(|name| organized.find_edition(name).qualify(name)));
+        contests.retain(|name| catalog.is_active(name));
+        let active: BTreeSet<&str> = contests
+            .union(&counted)
+            .map(|one| strip_round(one))
+            .collect();
         for name in &active {
-            let current = match self.definitions.read_current(name).await {
-                Ok(Some(current)) => current,
-                Ok(None) => continue,
-                Err(error) => {
-                    tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not read a contest");
-                    continue;
-                }
-            };
-            if !counted.contains(&current.log_name()) {
-                self.check_final(&current.log_name(), asked, listing.as_ref())
-                    .await;
+            let current = self.definitions.read_current(name).await;
+            if let Some(Some(current)) = log_failure(current, name, "read a contest")
+                && !counted.contains(&current.log_name())
+            {
+                let checked = self.check_final(&current.log_name(), asked, listing).await;
+                log_failure(checked, name, "find out whether a contest is final");
             }
         }
 
         // Last, so that all contests become final at the same time.
         for name in active {
-            if let Err(error) = self.rests.update_rest(name).await {
-                tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not find out whether the contest rests");
-            }
+            let updated = self.rests.update_rest(name).await;
+            log_failure(updated, name, "find out whether a contest rests");
         }
 
         Ok(is_conclusive)
@@ -182,23 +152,18 @@ impl RegularAudits {
 
     /// Decides for each round when its last audit suffices.
     fn plan_audits<'a>(&self, rounds: &'a BTreeSet<String>) -> BTreeMap<&'a String, AuditReuse> {
-        let mut plan: BTreeMap<_, _> = rounds
-            .iter()
-            .map(|name| (name, AuditReuse::IfQuiet))
-            .collect();
-        let mut audited: Vec<_> = rounds
-            .iter()
-            .filter_map(|name| Some((name, self.auditor.find_latest_audit(name)?)))
-            .collect();
+        let (mut plan, mut audited) = (BTreeMap::new(), Vec::new());
+        for name in rounds {
+            plan.insert(name, AuditReuse::IfQuiet);
+            if let Some(last) = self.auditor.find_latest_audit(name) {
+                audited.push((name, last));
+            }
+        }
 
         // An older copy of the database lacks the newest entries. Summing them up reveals the replacement.
         let newest = audited.iter().max_by_key(|(_, last)| {
-            last.audit
-                .producers
-                .iter()
-                .filter(|producer| producer.batches > 0)
-                .map(|producer| producer.newest)
-                .max()
+            let with_batches = last.audit.producers.iter().filter(|one| one.batches > 0);
+            with_batches.map(|producer| producer.newest).max()
         });
         if let Some((name, _)) = newest {
             plan.insert(*name, AuditReuse::IfSameLedger);
@@ -218,26 +183,23 @@ impl RegularAudits {
         &self,
         in_ledger: &BTreeSet<String>,
     ) -> Result<(StoredContests, Option<AcceptedListing>), blobs::Error> {
-        if let Some(last) = self
-            .stored
-            .lock()
-            .as_ref()
-            .filter(|last| Instant::now() < last.due)
+        if let Some(last) = &*self.stored.lock()
+            && Instant::now() < last.due
         {
             return Ok((last.clone(), None));
         }
 
         let catalog = &self.definitions.catalog;
-        let listing = self.records.list_accepted().await?;
+        let listing = self.definitions.records.list_accepted().await?;
         let count_pages = listing.count_records() / RECORDS_PER_LIST + 1;
         let mut rounds = listing.list_rounds();
-        let mut contests = BTreeSet::from_iter(self.records.list_contests().await?);
+        let mut contests = BTreeSet::from_iter(self.definitions.records.list_contests().await?);
         let pages = u32::try_from(contests.len() / CONTESTS_PER_LIST).unwrap_or(u32::MAX);
 
         // A restored database may lack a resting contest.
-        rounds
-            .difference(in_ledger)
-            .for_each(|lost| catalog.note_use(lost));
+        for lost in rounds.difference(in_ledger) {
+            catalog.note_use(lost);
+        }
         rounds.retain(|name| catalog.is_active(name));
         contests.retain(|name| catalog.is_active(name));
 
@@ -252,36 +214,26 @@ impl RegularAudits {
     }
 
     /// Stores the counts that only the ledger knows, so that later audits notice if it loses these ballots.
-    async fn store_counts(&self, contest: &str, audited: &TimedAudit) {
+    async fn store_counts(&self, contest: &str, audited: &TimedAudit) -> Result<(), blobs::Error> {
+        let (records, source) = (&self.definitions.records, CountSource::Ledger);
         for count in &audited.unstored_counts {
-            if let Err(error) = self
-                .records
-                .put_accepted(contest, count, CountSource::Ledger)
-                .await
-            {
-                return tracing::debug!(target: LOG_TARGET, %error, contest, "could not store a count of the ledger");
-            }
+            records.put_accepted(contest, count, source).await?;
         }
+        Ok(())
     }
 
     /// Finds out whether a closed contest is final, so that lists show it even if nobody reads its standings. Reuses an
     /// audit that was asked for at `asked` or later.
-    async fn check_final(&self, contest: &str, asked: Instant, listing: Option<&AcceptedListing>) {
-        let current = match self.definitions.read_round(contest).await {
-            Ok(Some(current)) => current,
-            Ok(None) => return,
-            Err(error) => {
-                tracing::debug!(target: LOG_TARGET, %error, contest, "could not read a contest");
-                return;
-            }
+    async fn check_final(
+        &self,
+        contest: &str,
+        asked: Instant,
+        listing: Option<&AcceptedListing>,
+    ) -> Result<(), StoreError> {
+        let current = self.definitions.read_round(contest).await?;
+        let Some(current) = current.filter(|current| current.find_close().is_some()) else {
+            return Ok(());
         };
-        if current
-            .gate
-            .closed_since(&current.definition.open, Timestamp::now())
-            .is_none()
-        {
-            return;
-        }
 
         // Checking the standings also makes them final. This needs a recent audit.
         let is_final = self.standings.is_known_final(&current).await;
@@ -290,18 +242,20 @@ impl RegularAudits {
         } else {
             AuditReuse::Never
         };
-        let checked = match self
+        let audited = self
             .auditor
             .update_audit(contest, Some(asked), listing, reuse)
-            .await
-        {
-            Ok(audited) if is_final && audited.ended < asked => Ok(()),
-            Ok(_) => self.standings.check_standings(&current).await.map(drop),
-            Err(error) => Err(error),
-        };
-
-        if let Err(error) = checked {
-            tracing::debug!(target: LOG_TARGET, %error, contest, "could not find out whether the contest is final");
+            .await?;
+        if !is_final || audited.ended >= asked {
+            self.standings.check_standings(&current).await?;
         }
+        Ok(())
     }
+}
+
+fn log_failure<T>(result: Result<T, impl Display>, contest: &str, step: &str) -> Option<T> {
+    if let Err(error) = &result {
+        tracing::debug!(target: LOG_TARGET, %error, contest, "could not {step}");
+    }
+    result.ok()
 }

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Instant};
 
-use ballots::LedgerContest;
+use ballots::EntryRange;
 use contests::{EntryNumbers, LedgerEntry};
 use counters::CounterSet;
 use futures::TryStreamExt as _;
@@ -46,7 +46,7 @@ pub struct RepairResult {
 pub struct Repairer {
     pub(crate) stores: Stores,
     pub(crate) ledger_contests: Arc<LedgerContestCache>,
-    pub(crate) eraser: RoundEraser,
+    pub(crate) eraser: Arc<RoundEraser>,
     pub(crate) rounds: Arc<RoundStates>,
 }
 
@@ -128,7 +128,7 @@ impl Repairer {
         earlier.count += 1;
         earlier.numbers = wanted;
 
-        self.erase_if_deleted(set).await?;
+        self.eraser.erase_if_deleted(&set).await?;
         Ok(RepairResult {
             restored,
             rebuilt: 0,
@@ -149,18 +149,20 @@ impl Repairer {
         let mut applied = 0;
 
         for (producer, numbers) in wanted.without(present).list_ranges() {
-            let mut entries = ballots.stream_numbered(&set.contest, producer, numbers);
+            let range = EntryRange::Numbered(producer, numbers);
+            let mut entries = ballots.stream_range(&set.contest, range);
             while let Some(entry) = entries.try_next().await? {
                 increments += entry.increments.len();
                 page.push(entry);
                 if page.len() == MAX_PAGE_ENTRIES || increments >= MAX_PAGE_INCREMENTS {
-                    applied += self.apply_page(set, std::mem::take(&mut page)).await?;
+                    applied += self.apply_page(set, &page).await?;
+                    page.clear();
                     increments = 0;
                 }
             }
         }
         if !page.is_empty() {
-            applied += self.apply_page(set, page).await?;
+            applied += self.apply_page(set, &page).await?;
         }
 
         if counters.read_version(set).await?.is_none() {
@@ -169,12 +171,8 @@ impl Repairer {
         Ok(applied)
     }
 
-    async fn apply_page(
-        &self,
-        set: &CounterSet,
-        page: Vec<LedgerEntry>,
-    ) -> Result<u64, StoreError> {
-        let is_new = self.stores.counters.apply_entries(set, &page).await?;
+    async fn apply_page(&self, set: &CounterSet, page: &[LedgerEntry]) -> Result<u64, StoreError> {
+        let is_new = self.stores.counters.apply_entries(set, page).await?;
         Ok(is_new.into_iter().map(u64::from).sum())
     }
 
@@ -182,17 +180,13 @@ impl Repairer {
         let asked = Instant::now();
         let state = self.rounds.open(contest);
         let mut last = state.last_rebuild.lock().await;
-        if let Some((ended, generation, entries)) = *last
+        if let Some((ended, result)) = *last
             && ended > asked
         {
-            return Ok(RebuildResult {
-                generation,
-                entries,
-            });
+            return Ok(result);
         }
-
         let result = self.run_rebuild(contest).await?;
-        *last = Some((Instant::now(), result.generation, result.entries));
+        *last = Some((Instant::now(), result));
         Ok(result)
     }
 
@@ -210,11 +204,8 @@ impl Repairer {
         set.generation += 1;
         let generation = set.generation;
         self.complete_generation(&set).await?;
-        let has_switched = self
-            .stores
-            .ballots
-            .start_generation(contest, generation - 1)
-            .await?;
+        let ledger = &self.stores.ballots;
+        let has_switched = ledger.start_generation(contest, generation - 1).await?;
 
         // At once, because standings now use the new generation. Then again when no process counts in the old one.
         self.complete_generation(&set).await?;
@@ -232,7 +223,7 @@ impl Repairer {
             metrics::counter!("tally_rebuilds_total", "contest" => contest.to_owned()).increment(1);
         }
 
-        self.erase_if_deleted(set).await?;
+        self.eraser.erase_if_deleted(&set).await?;
         Ok(RebuildResult {
             generation,
             entries,
@@ -248,25 +239,12 @@ impl Repairer {
     }
 
     async fn delete_generations_before(&self, set: &CounterSet) -> Result<(), StoreError> {
-        for generation in set.generation.saturating_sub(MAX_OLD_GENERATIONS).max(1)..set.generation
-        {
-            let old = CounterSet {
-                generation,
-                ..set.clone()
-            };
+        let mut old = set.clone();
+        let oldest = set.generation.saturating_sub(MAX_OLD_GENERATIONS).max(1);
+        for generation in oldest..set.generation {
+            old.generation = generation;
             self.stores.counters.delete_set(&old).await?;
         }
         Ok(())
-    }
-
-    /// Removes the counters again if their contest was deleted meanwhile.
-    async fn erase_if_deleted(&self, set: CounterSet) -> Result<(), StoreError> {
-        let CounterSet {
-            contest: name,
-            generation,
-        } = set;
-        self.eraser
-            .erase_if_deleted(&LedgerContest { name, generation })
-            .await
     }
 }

@@ -3,9 +3,9 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use ballots::{BallotStore, LedgerContest, LogQuery};
+use ballots::{BallotStore, LogQuery};
 use contest_records::{CatalogChange, CatalogEvent, NameDigest, Rest};
-use contests::{NumberedGate, gate::ContestState, round::strip_round};
+use contests::{gate::ContestState, round::strip_round};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::{
@@ -39,8 +39,10 @@ impl RestKeeper {
         let wanted = self.find_rest(&contest).await?;
 
         let log = &self.definitions.catalog.log;
-        let differs =
-            |known: Option<&Rest>| known.copied().map(without_time) != wanted.map(without_time);
+        let differs = |known: Option<&Rest>| match (known, wanted) {
+            (Some(&known @ Rest { since, .. }), Some(wanted)) => known != Rest { since, ..wanted },
+            _ => known.is_some() != wanted.is_some(),
+        };
         if !differs(log.last().find_rest(name)) {
             return Ok(());
         }
@@ -64,58 +66,42 @@ impl RestKeeper {
         contest: &CurrentContest,
         close: ContestClose,
     ) -> Result<Option<u64>, StoreError> {
-        let StandingsReader {
-            seals, finalizer, ..
-        } = &*self.standings;
+        let (seals, finalizer) = (&self.standings.seals, &self.standings.finalizer);
         let log_name = contest.log_name();
         finalizer.wait(&log_name).await;
 
-        let unread = self
-            .definitions
-            .read_unread(&contest.definition, &contest.gate)
-            .await?;
+        let unread = self.definitions.read_unread(contest).await?;
         let result = seals.read_result(&log_name, close).await?;
         let (Some(result), false) = (result, unread.need_decision()) else {
             return Ok(None);
         };
 
         // The process that stored the result may have ended before it announced it.
-        finalizer.note_end(&log_name, close, result);
-        let is_resting = self
-            .definitions
-            .catalog
-            .log
-            .last()
-            .find_rest(&contest.definition.name)
-            .is_some();
+        finalizer.announcer.note_end(&log_name, close, result);
+        let catalog = self.definitions.catalog.log.last();
+        let is_resting = catalog.find_rest(&contest.definition.name).is_some();
         if !is_resting && finalizer.announcer.is_pending(&log_name) {
             return Ok(None);
         }
 
-        let latest = self.auditor.find_latest_audit(&log_name);
-        Ok(Some(latest.map_or(result.version, |latest| {
-            latest.audit.totals.batches
-        })))
+        Ok(self.count_audited(&log_name).or(Some(result.version)))
+    }
+
+    /// Returns the number of batches in a round's last audit.
+    fn count_audited(&self, log_name: &str) -> Option<u64> {
+        let latest = self.auditor.find_latest_audit(log_name)?;
+        Some(latest.audit.totals.batches)
     }
 
     async fn find_rest(&self, contest: &CurrentContest) -> Result<Option<Rest>, StoreError> {
         let CurrentContest { definition, gate } = contest;
         let now = Timestamp::now();
         let close = ContestClose::find(&self.definitions, contest).await?;
-        let log_name = contest.log_name();
-
+        let is_withdrawn = gate.withdrawn.is_some_and(|at| now > at + WITHDRAWAL_TIME);
         let batches = match (gate.state_at(&definition.open, now), close) {
             (ContestState::Closed, Some(close)) => self.find_final_batches(contest, close).await?,
-            (ContestState::Withdrawn, _)
-                if gate
-                    .withdrawn
-                    .is_some_and(|at| now.duration_since(at) > WITHDRAWAL_TIME) =>
-            {
-                Some(
-                    self.auditor
-                        .find_latest_audit(&log_name)
-                        .map_or(0, |latest| latest.audit.totals.batches),
-                )
+            (ContestState::Withdrawn, _) if is_withdrawn => {
+                self.count_audited(&contest.log_name()).or(Some(0))
             }
             _ => None,
         };
@@ -125,10 +111,8 @@ impl RestKeeper {
 
         for log_name in contest.list_log_names() {
             // A round without an audit has no ballots.
-            let is_settled = self
-                .auditor
-                .find_latest_audit(&log_name)
-                .is_none_or(|latest| latest.audit.settled);
+            let latest = self.auditor.find_latest_audit(&log_name);
+            let is_settled = latest.is_none_or(|latest| latest.audit.settled);
             let is_complete = is_settled && !self.standings.catch_up.is_running(&log_name);
             if !is_complete
                 || has_expiring_ballots(&*self.ballots, &log_name, definition.retention).await?
@@ -138,13 +122,10 @@ impl RestKeeper {
         }
 
         let records = self.definitions.records.in_edition(gate.edition);
-        let NumberedGate {
-            number,
-            gate: stored,
-        } = records.read_last_gate(&definition.name).await?;
+        let last = records.read_last_gate(&definition.name).await?;
         let rest = Rest {
             revision: gate.withdrawn.is_none().then(|| definition.revision()),
-            gate: number,
+            gate: last.number,
             closed: close.map(|close| close.at),
             batches,
             retention: definition.retention,
@@ -152,7 +133,7 @@ impl RestKeeper {
             is_jury: definition.voters.is_jury,
             since: now,
         };
-        Ok((stored.steps == gate.steps && stored.round == gate.round).then_some(rest))
+        Ok((last.gate.steps == gate.steps && last.gate.round == gate.round).then_some(rest))
     }
 }
 
@@ -160,24 +141,21 @@ impl RestKeeper {
 pub(crate) async fn check_resting_ledgers(
     ballots: &dyn BallotStore,
     catalog: &ContestCatalog,
-    rounds: &[LedgerContest],
+    rounds: &[String],
 ) -> Result<(), ballots::Error> {
     // The rest has only the number of the last round, and does not say which one that is.
     let mut is_complete = BTreeMap::<&str, bool>::new();
     for round in rounds {
-        if let Some(rest) = catalog
-            .find_unused_rest(&round.name)
-            .filter(|rest| rest.batches > 0)
+        if let Some(rest) = catalog.find_unused_rest(round)
+            && rest.batches > 0
         {
-            let batches = ballots.sum_ledger(&round.name).await?.totals.batches;
-            *is_complete.entry(strip_round(&round.name)).or_default() |= batches == rest.batches;
+            let batches = ballots.sum_ledger(round).await?.totals.batches;
+            *is_complete.entry(strip_round(round)).or_default() |= batches == rest.batches;
         }
     }
 
-    is_complete
-        .into_iter()
-        .filter(|(_, is_complete)| !is_complete)
-        .for_each(|(name, _)| catalog.note_use(name));
+    is_complete.retain(|_, is_complete| !*is_complete);
+    is_complete.keys().for_each(|name| catalog.note_use(name));
     Ok(())
 }
 
@@ -191,27 +169,14 @@ pub(crate) async fn has_expiring_ballots(
     let Some(until) = retention.and_then(|kept| horizon.checked_sub(kept).ok()) else {
         return Ok(false);
     };
-    let page = ballots
-        .query_log(
-            log_name,
-            &LogQuery {
-                until: Some(until),
-                limit: 1,
-                ..LogQuery::default()
-            },
-        )
-        .await;
-    match page {
+    let query = LogQuery {
+        until: Some(until),
+        limit: 1,
+        ..LogQuery::default()
+    };
+    match ballots.query_log(log_name, &query).await {
         // The next check finds them. An error would end the sweep of all contests.
         Err(error) if error.is_migrating() => Ok(false),
         page => Ok(!page?.rows.is_empty()),
-    }
-}
-
-/// Clears the time of a rest, so that a comparison ignores it.
-fn without_time(rest: Rest) -> Rest {
-    Rest {
-        since: Timestamp::UNIX_EPOCH,
-        ..rest
     }
 }

@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use task_records::ContestEnd;
 
 use self::{audits::ContestAudits, counters::ContestCounters, keys::SharedKeys};
+use crate::RebuildResult;
 
 /// States of the rounds that are in use, by log name.
 #[derive(Default)]
@@ -33,8 +34,8 @@ pub(crate) struct RoundState {
     pub(crate) keys: Mutex<HashMap<String, SharedKeys>>,
     /// Locked while a repair runs.
     pub(crate) repairs: tokio::sync::Mutex<EarlierRepairs>,
-    /// End, generation and number of entries of the last rebuild. Locked while one runs.
-    pub(crate) last_rebuild: tokio::sync::Mutex<Option<(Instant, u32, u64)>>,
+    /// End and result of the last rebuild. Locked while one runs.
+    pub(crate) last_rebuild: tokio::sync::Mutex<Option<(Instant, RebuildResult)>>,
     /// Numbers for further supplements, if the last ones left no gap.
     pub(crate) supplement_numbers: Mutex<Option<SupplementNumbers>>,
     /// Revision and number of batches at the last regular check for late tallies.
@@ -59,9 +60,8 @@ pub(crate) struct EarlierRepairs {
 }
 
 /// End of a round, for its event.
-#[derive(Clone)]
+#[derive(Clone, Copy)]
 pub(crate) struct NotedEnd {
-    pub(crate) contest: String,
     pub(crate) end: ContestEnd,
     pub(crate) is_handled: bool,
 }
@@ -81,11 +81,6 @@ impl RoundStates {
             Some(state) => state.clone(),
             None => all.entry(log_name.to_owned()).or_default().clone(),
         }
-    }
-
-    /// Returns the state of a round if it has one.
-    pub(crate) fn find(&self, log_name: &str) -> Option<Arc<RoundState>> {
-        self.0.lock().get(log_name).cloned()
     }
 
     /// Returns all states.

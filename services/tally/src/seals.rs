@@ -116,10 +116,8 @@ impl Seals {
         if let Some(old) = self.read_seal(contest, Duration::ZERO).await?
             && old.result == Some(result)
         {
-            let new = Seal {
-                result: None,
-                ..old.clone()
-            };
+            let mut new = old.clone();
+            new.result = None;
             self.replace_seal(contest, Some(&old), &new).await?;
         }
         Ok(())
@@ -144,18 +142,11 @@ impl Seals {
         }
 
         let mut accepted = AcceptedBallots::default();
-        self.definitions
-            .records
-            .follow_accepted(contest, &mut accepted)
-            .await?;
-        let result = Some(FinalResult {
-            version: rest.batches,
-            lost: accepted.accepted_loss,
-        });
-        let seal = Seal {
-            result,
-            ..Seal::new(close.acts, rest.since)
-        };
+        let records = &self.definitions.records;
+        records.follow_accepted(contest, &mut accepted).await?;
+        let (version, lost) = (rest.batches, accepted.accepted_loss);
+        let mut seal = Seal::new(close.acts, rest.since);
+        seal.result = Some(FinalResult { version, lost });
         Ok(self.replace_seal(contest, None, &seal).await?)
     }
 }

@@ -9,12 +9,11 @@ use std::{
 };
 
 use contests::{
-    Definition, Gate, Standings,
+    Definition, Standings,
     catch_up::Coverage,
     seal::FinalResult,
     standings::{StandingsFilter, StandingsHistory, StandingsStatus},
 };
-use jiff::Timestamp;
 
 use crate::{
     StoreError,
@@ -24,8 +23,7 @@ use crate::{
     counter_cache::{CounterCache, unfinished_repair},
     definitions::{CurrentContest, DefinitionCache},
     finalizer::Finalizer,
-    round_state::counters::CountsSum,
-    round_state::counters::SharedRankings,
+    round_state::counters::{CountsSum, SharedRankings},
     seals::Seals,
 };
 
@@ -62,10 +60,8 @@ impl StandingsData {
         self.coverage.annotate(&mut ranked);
         ranked.totals.batches = self.status.version;
         // `select` takes every closed and settled contest for final, but it may not be sealed yet.
-        Standings {
-            r#final: ranked.r#final && self.is_final,
-            ..ranked
-        }
+        ranked.r#final &= self.is_final;
+        ranked
     }
 
     pub(crate) fn identify(&self) -> StandingsSource {
@@ -111,20 +107,15 @@ impl StandingsReader {
     /// Returns the data of a contest's standings, at most 25 ms old. Waits for standings that are becoming final.
     pub(crate) async fn read_standings_data(
         &self,
-        definition: Arc<Definition>,
-        gate: &Gate,
+        contest: &CurrentContest,
     ) -> Result<StandingsData, StoreError> {
-        let contest = CurrentContest {
-            definition,
-            gate: gate.clone(),
-        };
-        let (data, is_finalizing) = self.check_standings(&contest).await?;
+        let (data, is_finalizing) = self.check_standings(contest).await?;
         if !is_finalizing {
             return Ok(data);
         }
 
         self.finalizer.wait(&data.log_name).await;
-        Ok(self.check_standings(&contest).await?.0)
+        Ok(self.check_standings(contest).await?.0)
     }
 
     /// Returns the data of standings, and true if this process has begun to make them final. Fails if it cannot find out
@@ -137,16 +128,17 @@ impl StandingsReader {
         let log_name = contest.log_name();
         let (mut sum, mut coverage) = self.read_counts(contest).await?;
 
-        let unread = self.definitions.read_unread(definition, gate).await?;
+        let unread = self.definitions.read_unread(contest).await?;
         let close = if unread.need_decision() {
             None
         } else {
             ContestClose::find(&self.definitions, contest).await?
         };
         let is_closing = close.is_some() && self.read_result(&log_name, close).await?.is_none();
+        let batches = sum.counts.totals.batches;
         let audited = self
             .auditor
-            .read_last_audit(&log_name, sum.counts.totals.batches, is_closing)
+            .read_last_audit(&log_name, batches, is_closing)
             .await;
 
         // Read again, because that audit may have found a loss.
@@ -174,7 +166,9 @@ impl StandingsReader {
 
         let mut is_finalizing = false;
         match (close, result, &audited) {
-            (Some(close), Some(result), _) => self.finalizer.note_end(&log_name, close, result),
+            (Some(close), Some(result), _) => {
+                self.finalizer.announcer.note_end(&log_name, close, result)
+            }
             (Some(close), None, Some(last)) if can_be_final && last.is_final(close) => {
                 self.finalizer.start(&log_name, close, version);
                 is_finalizing = true;
@@ -189,7 +183,7 @@ impl StandingsReader {
         };
         let lost = lost + unread.records;
         let status = StandingsStatus {
-            state: gate.state_at(&definition.open, Timestamp::now()),
+            state: contest.find_state(),
             settled: result.is_some() || (audited.is_some() && coverage.is_complete()),
             lost,
             loss_accepted: lost > 0 && unaccepted == 0 && !unread.need_decision(),
@@ -213,8 +207,8 @@ impl StandingsReader {
 
     /// Returns true if a round is known to be final. Reads no counters, and nothing of a resting contest.
     pub(crate) async fn is_known_final(&self, contest: &CurrentContest) -> bool {
-        let CurrentContest { definition, gate } = contest;
-        let Some(closed) = gate.closed_since(&definition.open, Timestamp::now()) else {
+        let definition = &contest.definition;
+        let Some(closed) = contest.find_close() else {
             return false;
         };
         if let Some(rest) = self.definitions.catalog.find_unused_rest(&definition.name)
@@ -226,7 +220,7 @@ impl StandingsReader {
         let found = async {
             let close = ContestClose::find(&self.definitions, contest).await?;
             let result = self.read_result(&contest.log_name(), close).await?;
-            let unread = self.definitions.read_unread(definition, gate).await?;
+            let unread = self.definitions.read_unread(contest).await?;
             Ok(result.is_some() && !unread.need_decision())
         };
         found.await.unwrap_or_else(|error: StoreError| {

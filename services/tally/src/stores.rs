@@ -34,11 +34,8 @@ pub(crate) fn find_missing_settings(
 }
 
 fn require_mongo(config: &Config, missing: &mut MissingSettings) {
-    missing.require(
-        "mongo",
-        config.mongo.expose(),
-        "mongodb://host:27017/marea?replicaSet=name",
-    );
+    let example = "mongodb://host:27017/marea?replicaSet=name";
+    missing.require("mongo", config.mongo.expose(), example);
 }
 
 /// Connects to the ballot log in MongoDB, and waits until it answers.
@@ -48,17 +45,12 @@ fn require_mongo(config: &Config, missing: &mut MissingSettings) {
 pub async fn connect_ballot_log(config: &Config) -> Result<Arc<dyn BallotStore>, ConnectError> {
     MissingSettings::check(|missing| require_mongo(config, missing))?;
 
-    let attempt = async || {
-        let connected = MongoBallots::connect(config.mongo.expose())
-            .await
-            .map_err(|error| match error {
-                mongo::ConnectError::Url => AttemptError::Setting(error.to_string()),
-                mongo::ConnectError::Unreachable(reason) => AttemptError::Unavailable(reason),
-                error => AttemptError::Refused(error.to_string()),
-            })?;
-        Ok(Arc::new(connected) as Arc<dyn BallotStore>)
+    let attempt = async || match MongoBallots::connect(config.mongo.expose()).await {
+        Ok(log) => Ok(Arc::new(log) as Arc<dyn BallotStore>),
+        Err(error @ mongo::ConnectError::Url) => Err(AttemptError::Setting(error.to_string())),
+        Err(mongo::ConnectError::Unreachable(reason)) => Err(AttemptError::Unavailable(reason)),
+        Err(error) => Err(AttemptError::Refused(error.to_string())),
     };
-    Backend::new("mongo", "MongoDB", &config.mongo)
-        .connect(attempt)
-        .await
+    let backend = Backend::new("mongo", "MongoDB", &config.mongo);
+    backend.connect(attempt).await
 }

@@ -2,7 +2,6 @@
 //! a fail-over. Concurrent sweeps are harmless.
 
 mod regular_sweeps;
-mod schedule;
 
 use std::{
     collections::HashMap,
@@ -10,21 +9,22 @@ use std::{
     time::{Duration, Instant},
 };
 
-use ballots::LedgerContest;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
 pub use self::regular_sweeps::sweep_regularly;
-use self::schedule::SweepSchedule;
 use crate::{
     StoreError, Stores,
     completeness::CountingProcesses,
     definitions::DefinitionCache,
     repair::{RepairResult, Repairer},
     resting::{EXPIRY_CHECK_INTERVAL, check_resting_ledgers, has_expiring_ballots},
+    schedule::{RoundSchedule, find_last_use},
 };
 
+/// Number of quiet rounds in each sweep. By default, 200 rounds have their turn within ten minutes.
+pub(crate) const QUIET_ROUNDS: usize = 4;
 /// Time for which a sweep waits for the first read of the catalog.
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum time per sweep for deleting a contest's old ballots. The counters of other contests wait meanwhile.
@@ -49,7 +49,7 @@ pub struct Sweeper {
     definitions: Arc<DefinitionCache>,
     repairer: Arc<Repairer>,
     processes: Arc<CountingProcesses>,
-    schedule: Mutex<SweepSchedule>,
+    schedule: Mutex<RoundSchedule>,
     /// Time of the last look at resting contests.
     rests_checked_at: Mutex<Option<Instant>>,
     lease_holder: Uuid,
@@ -76,14 +76,13 @@ impl Sweeper {
     pub(crate) async fn sweep(&self, scope: SweepScope) -> Result<RepairResult, StoreError> {
         let after_loss = scope == SweepScope::AfterLoss;
         let mut rounds = self.list_due_contests(after_loss).await?;
-        rounds.retain(|round| !self.repairer.eraser.postpone_if_deleted(round));
         if scope == SweepScope::Due {
             self.retain_scheduled(&mut rounds);
         }
 
         let mut swept = RepairResult::default();
         let mut failed = None;
-        for LedgerContest { name, .. } in rounds {
+        for name in rounds {
             metrics::counter!("tally_rebuilds_total", "contest" => name.clone()).increment(0);
             if let Err(error) = self.sweep_contest(&name, after_loss, &mut swept).await {
                 tracing::warn!(%error, contest = name, "could not sweep a contest");
@@ -99,52 +98,44 @@ impl Sweeper {
         failed.map_or(Ok(swept), Err)
     }
 
-    fn retain_scheduled(&self, rounds: &mut Vec<LedgerContest>) {
-        let now = Instant::now();
-        let mut last_uses = HashMap::new();
-        for LedgerContest { name, .. } in rounds.iter() {
-            let last_use = if self.definitions.catalog.is_in_use(name) {
-                now
-            } else {
-                self.processes.find_quiet_since(name)
-            };
-            last_uses.insert(name.clone(), last_use);
+    fn retain_scheduled(&self, rounds: &mut Vec<String>) {
+        let (catalog, mut last_uses) = (&self.definitions.catalog, HashMap::new());
+        for name in rounds.iter() {
+            last_uses.insert(name.clone(), find_last_use(catalog, &self.processes, name));
         }
 
-        let due = self.schedule.lock().take_due(&last_uses, now);
-        rounds.retain(|round| due.contains(&round.name));
+        let mut schedule = self.schedule.lock();
+        let due = schedule.take_due(&last_uses, QUIET_ROUNDS, Instant::now());
+        rounds.retain(|round| due.contains(round));
     }
 
     /// Returns the rounds to sweep. Those of a resting contest are due after a loss, and while ballots expire.
-    async fn list_due_contests(&self, after_loss: bool) -> Result<Vec<LedgerContest>, StoreError> {
+    async fn list_due_contests(&self, after_loss: bool) -> Result<Vec<String>, StoreError> {
         let (catalog, ballots) = (&self.definitions.catalog, &*self.stores.ballots);
         // Without object storage, all contests are swept.
         let _ = tokio::time::timeout(CATALOG_TIMEOUT, catalog.log.read_once()).await;
 
-        let checks_rests = self
-            .rests_checked_at
-            .lock()
-            .is_none_or(|at| at.elapsed() >= EXPIRY_CHECK_INTERVAL);
-        let rounds = self.repairer.ledger_contests.list_contests().await?;
+        let age = self.rests_checked_at.lock().map(|at| at.elapsed());
+        let checks_rests = age.is_none_or(|age| age >= EXPIRY_CHECK_INTERVAL);
+        let mut rounds = self.repairer.ledger_contests.list_contests().await?;
+        rounds.retain(|round| !self.repairer.eraser.postpone_if_deleted(round));
+        let rounds = Vec::from_iter(rounds.into_iter().map(|round| round.contest));
         if checks_rests {
             check_resting_ledgers(ballots, catalog, &rounds).await?;
         }
 
         let mut due = Vec::new();
         for contest in rounds {
-            if !after_loss
-                && let Some(rest) = catalog.find_unused_rest(&contest.name)
-                && !catalog.is_deleted(&contest.name)
-            {
+            if !after_loss && let Some(rest) = catalog.find_unused_rest(&contest) {
                 if !checks_rests {
                     continue;
                 }
-                ballots.delete_expired_places(&contest.name).await?;
-                if !has_expiring_ballots(ballots, &contest.name, rest.retention).await? {
+                ballots.delete_expired_places(&contest).await?;
+                if !has_expiring_ballots(ballots, &contest, rest.retention).await? {
                     continue;
                 }
                 // The next regular audit wakes it.
-                catalog.note_use(&contest.name);
+                catalog.note_use(&contest);
             }
             due.push(contest);
         }
@@ -186,10 +177,8 @@ impl Sweeper {
         };
 
         let ballots = &self.stores.ballots;
-        if !ballots
-            .set_lease(RETENTION_LEASE, self.lease_holder, 2 * MAX_DELETION_TIME)
-            .await?
-        {
+        let set_lease = |time| ballots.set_lease(RETENTION_LEASE, self.lease_holder, time);
+        if !set_lease(2 * MAX_DELETION_TIME).await? {
             self.schedule.lock().repeat(contest);
             return Ok(());
         }
@@ -199,9 +188,7 @@ impl Sweeper {
             // More ballots probably expire soon.
             self.schedule.lock().repeat(contest);
         }
-        ballots
-            .set_lease(RETENTION_LEASE, self.lease_holder, Duration::ZERO)
-            .await?;
+        set_lease(Duration::ZERO).await?;
         Ok(())
     }
 }

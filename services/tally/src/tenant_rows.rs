@@ -18,7 +18,7 @@ use contests::{
     ledger::{KEY_SEPARATOR, ROW_BYTES},
     round::strip_round,
 };
-use counters::{CounterSet, CounterStore};
+use counters::CounterStore;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 
@@ -61,8 +61,8 @@ fn name_contest(log_name: &str) -> &str {
 impl TenantRows {
     /// Returns the room of the tenant that owns a round.
     pub(crate) async fn find_room(&self, log_name: &str) -> Result<Arc<Room>, StoreError> {
-        let name = name_contest(log_name).to_owned();
-        let catalog = self.definitions.read_owners(&[&name]).await?;
+        let name = name_contest(log_name);
+        let catalog = self.definitions.read_owners(&[name]).await?;
         let find_owner = |log_name: &str| {
             let contest = catalog.by_name.get(name_contest(log_name))?;
             Some(contest.tenant.to_string())
@@ -76,15 +76,10 @@ impl TenantRows {
         }
 
         let mut rounds = self.ledger_contests.list_contests().await?;
-        rounds.retain(|round| find_owner(&round.name) == tenant);
+        rounds.retain(|round| find_owner(&round.contest) == tenant);
         let counter = &format!("{ROW_BYTES}{KEY_SEPARATOR}");
-        let reads = stream::iter(rounds).map(|round| async move {
-            let set = CounterSet {
-                contest: round.name,
-                generation: round.generation,
-            };
-            self.counters.read_counter(&set, counter).await
-        });
+        let reads = stream::iter(rounds)
+            .map(|set| async move { self.counters.read_counter(&set, counter).await });
         let sizes: Vec<i64> = reads.buffer_unordered(PARALLEL_READS).try_collect().await?;
 
         let room = Arc::new(Room {

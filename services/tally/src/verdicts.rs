@@ -42,9 +42,8 @@ impl VerdictReader {
         {
             return Ok(None);
         }
-        Ok(Some(
-            self.counter_cache.read_counts(&log_name).await?.counts,
-        ))
+        let sum = self.counter_cache.read_counts(&log_name).await?;
+        Ok(Some(sum.counts))
     }
 
     /// Returns true if a ballot of a contest without corrections is struck. A whole hall may ask at once.
@@ -54,11 +53,8 @@ impl VerdictReader {
         row: &LoggedBallot,
     ) -> Result<bool, StoreError> {
         let state = self.rounds.open(&contest.log_name());
-        if state
-            .without_rulings_at
-            .lock()
-            .is_some_and(|at| at.elapsed() < MAX_ANSWER_AGE)
-        {
+        let age = state.without_rulings_at.lock().map(|at| at.elapsed());
+        if age.is_some_and(|age| age < MAX_ANSWER_AGE) {
             return Ok(false);
         }
 
@@ -113,16 +109,12 @@ pub(crate) fn order_values(
 
 /// Returns the query for the ballots that a ruling concerns. It also finds rulings.
 pub(crate) fn select_target(target: StrikeTarget<'_>) -> LogQuery {
+    let mut query = LogQuery::default();
     match target {
-        StrikeTarget::Voter(voter) => LogQuery {
-            voter: Some(voter.to_owned()),
-            ..LogQuery::default()
-        },
-        StrikeTarget::Ballot(id) => LogQuery {
-            id: Some(id.to_owned()),
-            ..LogQuery::default()
-        },
+        StrikeTarget::Voter(voter) => query.voter = Some(voter.to_owned()),
+        StrikeTarget::Ballot(id) => query.id = Some(id.to_owned()),
     }
+    query
 }
 
 /// Adds pages of rows to `found`, newest first, until it has more than `limit`. If the search is cancelled, `found`
@@ -130,14 +122,11 @@ pub(crate) fn select_target(target: StrikeTarget<'_>) -> LogQuery {
 pub(crate) async fn search_log(
     ballots: &dyn BallotLog,
     contest: &str,
-    query: LogQuery,
+    mut query: LogQuery,
     limit: usize,
     found: &mut Vec<LoggedBallot>,
 ) -> Result<(), ballots::Error> {
-    let mut query = LogQuery {
-        limit: PAGE_ROWS,
-        ..query
-    };
+    query.limit = PAGE_ROWS;
     loop {
         let page = ballots.query_log(contest, &query).await?;
         found.extend(page.rows);

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use contests::{
     api::{CounterDifference, VerifyResult},
     catch_up::RevisionSurvey,
+    ledger::KEY_SEPARATOR,
     standings::{Counts, Totals},
 };
 use futures::TryStreamExt;
@@ -23,17 +24,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Returns by how much each counter differs from the ledger.
 fn list_gaps(result: &VerifyResult) -> Vec<(Vec<String>, i64)> {
-    result
-        .differences
-        .iter()
-        .map(|found| (found.counter.clone(), found.ledger - found.counters))
-        .collect()
-}
-
-struct Comparison {
-    found: VerifyResult,
-    /// True if log and ledger agree.
-    log_agrees: bool,
+    let differences = result.differences.iter();
+    Vec::from_iter(differences.map(|one| (one.counter.clone(), one.ledger - one.counters)))
 }
 
 #[derive(Default)]
@@ -62,7 +54,7 @@ impl ContestVerifier {
         expires: bool,
     ) -> Result<VerifyResult, StoreError> {
         let found = self.compare_stores(contest, expires).await?;
-        let audited = self.auditor.audit_since(contest, None).await?;
+        let audited = self.auditor.audit(contest).await?;
         let audit = &audited.audit;
         let has_loss = audit.count_unaccepted_loss() > 0;
         let may_have_loss = !audited.is_proven && audit.in_flight.at_least > 0;
@@ -131,10 +123,7 @@ impl ContestVerifier {
 
         loop {
             let reports = self.processes.read_reports().await?;
-            let Comparison {
-                mut found,
-                log_agrees,
-            } = self.compare_once(contest, expires).await?;
+            let (mut found, log_agrees) = self.compare_once(contest, expires).await?;
             if found.agrees {
                 return Ok(found);
             }
@@ -161,7 +150,12 @@ impl ContestVerifier {
     }
 
     /// Compares once. Reads counters and ledger before and after the log: if they changed, ballots arrived meanwhile.
-    async fn compare_once(&self, contest: &str, expires: bool) -> Result<Comparison, StoreError> {
+    /// Also returns true if log and ledger agree.
+    async fn compare_once(
+        &self,
+        contest: &str,
+        expires: bool,
+    ) -> Result<(VerifyResult, bool), StoreError> {
         let counters_before = self.sum_counters(contest).await?.totals;
         let ledger = self.sum_ledger_counts(contest).await?;
         let logged = self.stores.ballots.count_ballots(contest).await?;
@@ -175,12 +169,8 @@ impl ContestVerifier {
         let moving = counters_before != counters.totals || ledger.totals != ledger_after;
         let agrees =
             |in_log: u64, in_ledger: u64| in_log == in_ledger || (expires && in_log < in_ledger);
-        let Totals {
-            counted,
-            over_limit,
-            ..
-        } = ledger_after;
-        let log_agrees = agrees(logged.counted, counted) && agrees(logged.over_limit, over_limit);
+        let log_agrees = agrees(logged.counted, ledger_after.counted)
+            && agrees(logged.over_limit, ledger_after.over_limit);
 
         let found = VerifyResult {
             agrees: ledger == counters && log_agrees,
@@ -195,7 +185,7 @@ impl ContestVerifier {
             differences: find_differences(&ledger, &counters),
             gaps: BTreeMap::new(),
         };
-        Ok(Comparison { found, log_agrees })
+        Ok((found, log_agrees))
     }
 
     async fn sum_ledger_counts(&self, contest: &str) -> Result<Counts, StoreError> {
@@ -217,16 +207,11 @@ impl ContestVerifier {
 
 fn find_differences(ledger: &Counts, counters: &Counts) -> Vec<CounterDifference> {
     let changes = ledger.counters.list_changes(&counters.counters);
-    changes
-        .map(|(name, ledger, counters)| CounterDifference {
-            counter: name
-                .split(contests::ledger::KEY_SEPARATOR)
-                .map(str::to_owned)
-                .collect(),
-            ledger: ledger.unwrap_or(0),
-            counters: counters.unwrap_or(0),
-        })
-        .filter(|found| found.ledger != found.counters)
-        .take(MAX_DIFFERENCES)
-        .collect()
+    let found = changes.map(|(name, ledger, counters)| CounterDifference {
+        counter: name.split(KEY_SEPARATOR).map(str::to_owned).collect(),
+        ledger: ledger.unwrap_or(0),
+        counters: counters.unwrap_or(0),
+    });
+    let differences = found.filter(|found| found.ledger != found.counters);
+    differences.take(MAX_DIFFERENCES).collect()
 }

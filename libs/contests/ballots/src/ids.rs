@@ -53,6 +53,11 @@ pub(crate) fn list_first_verdicts(incoming: &IncomingBatch<'_>) -> Vec<BallotVer
     verdicts
 }
 
+/// Returns how many ballots have a verdict, for a store.
+pub(crate) fn count_verdicts(verdicts: &[BallotVerdict], wanted: BallotVerdict) -> i64 {
+    verdicts.iter().filter(|one| **one == wanted).count() as i64
+}
+
 /// Returns true for the verdicts of ballots that the log shows.
 pub(crate) fn is_logged(verdict: BallotVerdict) -> bool {
     matches!(
@@ -70,12 +75,8 @@ pub(crate) fn group_ids<'a>(
 
     for (number, (batch, verdicts)) in batches.into_iter().enumerate() {
         let header = &batch.header;
-        let seeds = Vec::from_iter(
-            header
-                .fields
-                .iter()
-                .map(|field| xxh3_64(field.name.as_bytes())),
-        );
+        let names = header.fields.iter().map(|field| field.name.as_bytes());
+        let seeds = Vec::from_iter(names.map(xxh3_64));
         let mut last = None;
 
         for (position, (ballot, verdict)) in batch.ballots.iter().zip(verdicts).enumerate() {
@@ -158,11 +159,7 @@ impl BucketRequest {
     /// result or on a newer bucket, and then the last one counts.
     pub(crate) fn edit(&mut self, edit: IdEdit, stored: &[u8]) -> Result<Vec<u8>, Error> {
         let mut bucket = IdBucket::decode(stored)?;
-        self.outcomes = self
-            .claims
-            .iter()
-            .map(|claim| bucket.edit(edit, claim))
-            .collect();
+        self.outcomes = Vec::from_iter(self.claims.iter().map(|claim| bucket.edit(edit, claim)));
         Ok(bucket.encode())
     }
 
@@ -173,11 +170,8 @@ impl BucketRequest {
         for (claim, outcome) in self.claims.iter().zip(&self.outcomes) {
             if *outcome == IdOutcome::Overflow {
                 let create = || Self::new(&self.contest, name_overflow(name, claim.member), rest);
-                by_member
-                    .entry(claim.member)
-                    .or_insert_with(create)
-                    .claims
-                    .push(*claim);
+                let request = by_member.entry(claim.member).or_insert_with(create);
+                request.claims.push(*claim);
             }
         }
         by_member.into_values().collect()
@@ -197,10 +191,8 @@ impl BucketRequest {
 
     /// Returns the number of ids for which the last edit has taken effect.
     pub(crate) fn count_done(&self) -> u64 {
-        self.outcomes
-            .iter()
-            .filter(|outcome| **outcome == IdOutcome::Done)
-            .count() as u64
+        let done = self.outcomes.iter().filter(|one| **one == IdOutcome::Done);
+        done.count() as u64
     }
 }
 

@@ -19,12 +19,10 @@ mod page_reader;
 mod pages;
 mod query;
 mod read_permits;
-mod seal_text;
 mod voter_limit;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ops::RangeInclusive,
     time::Duration,
 };
 
@@ -34,9 +32,9 @@ use contests::{
     BallotVerdict, Batch, Definition, EntryNumbers, LedgerEntry, audit::ProducerSummary,
     forgetting::Forgetting, seal::Seal, standings::Totals,
 };
-use futures::stream::BoxStream;
 use jiff::Timestamp;
 pub use key::KeyDigest;
+pub use pages::{EntryRange, EntryStream};
 pub use query::{LogPage, LogQuery, LoggedBallot};
 use uuid::Uuid;
 
@@ -44,6 +42,19 @@ use uuid::Uuid;
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("the ballot log did not answer: {0}")]
 pub struct Error(pub String);
+
+/// Result of a call to a store.
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+impl From<serde_json::Error> for Error {
+    /// Leaves out the parser's text, which may quote a ballot.
+    fn from(error: serde_json::Error) -> Self {
+        Self(format!(
+            "a stored value has invalid JSON at column {}",
+            error.column()
+        ))
+    }
+}
 
 /// A batch to log.
 #[derive(Debug, Clone)]
@@ -163,21 +174,22 @@ pub trait Ledger: Send + Sync + 'static {
     /// their contests.
     async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error>;
 
-    /// Streams a contest's entries after `after`, ordered by batch id. Includes every entry that exists when the stream
-    /// starts.
-    fn stream_entries<'a>(
-        &'a self,
+    /// Returns the first entries of a range; none only if it is empty.
+    async fn read_entries(
+        &self,
         contest: &str,
-        after: Option<Uuid>,
-    ) -> BoxStream<'a, Result<LedgerEntry, Error>>;
+        range: &EntryRange,
+    ) -> Result<Vec<LedgerEntry>, Error>;
 
-    /// Streams the entries of a producer that have these numbers, in ascending order.
-    fn stream_numbered<'a>(
-        &'a self,
-        contest: &str,
-        producer: Uuid,
-        numbers: RangeInclusive<u64>,
-    ) -> BoxStream<'a, Result<LedgerEntry, Error>>;
+    /// Streams a range of entries. Includes every entry that exists when the stream starts.
+    fn stream_range(&self, contest: &str, range: EntryRange) -> EntryStream<'_> {
+        pages::stream_range(self, contest, range)
+    }
+
+    /// Streams a contest's entries after `after`, ordered by batch id.
+    fn stream_entries(&self, contest: &str, after: Option<Uuid>) -> EntryStream<'_> {
+        self.stream_range(contest, EntryRange::After(after))
+    }
 
     /// Returns the entry of a batch, unless that was given up.
     async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<LedgerEntry>, Error>;
@@ -309,9 +321,6 @@ pub struct LedgerContest {
 pub struct InFlightReport {
     /// Id of the process.
     pub process: Uuid,
-    /// Number of times that the process has caught up with its deliveries. Each time, it notes the current time, reads
-    /// everything that was delivered until then, and increases this number. Later deliveries may still be unread.
-    pub times_caught_up: u64,
     /// Number of the check that this report is based on. For each report, the process checks its batches again.
     pub check: u64,
     /// Contests that recently had batches in flight, with the number of the last check that found one. Such a batch was

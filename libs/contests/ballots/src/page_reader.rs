@@ -79,19 +79,12 @@ impl PageReader {
         } else {
             usize::MAX
         };
-        self.scans_left = self
-            .scans_left
-            .saturating_sub(batch.ballots.len().min(below));
+        let scanned = batch.ballots.len().min(below);
+        self.scans_left = self.scans_left.saturating_sub(scanned);
         let mut next = (self.scans_left == 0).then_some(0);
 
-        for (position, (ballot, verdict)) in batch
-            .ballots
-            .iter()
-            .zip(verdicts)
-            .enumerate()
-            .take(below)
-            .rev()
-        {
+        let ballots = batch.ballots.iter().zip(verdicts).take(below);
+        for (position, (ballot, verdict)) in ballots.enumerate().rev() {
             if !is_logged(*verdict) || !self.query.matches(batch, ballot, *verdict) {
                 continue;
             }
@@ -99,9 +92,8 @@ impl PageReader {
                 next = Some(position + 1);
                 break;
             }
-            self.page
-                .rows
-                .push(LoggedBallot::from_batch(batch, ballot, *verdict));
+            let row = LoggedBallot::from_batch(batch, ballot, *verdict);
+            self.page.rows.push(row);
         }
 
         let time = batch.header.time.as_millisecond();

@@ -1,31 +1,54 @@
-//! Streams the results of a query page by page, so that no command of a store runs for long.
+//! Streams the ledger page by page, so that no command of a store runs for long.
 
+use std::ops::RangeInclusive;
+
+use contests::LedgerEntry;
 use futures::{
     StreamExt, TryStreamExt,
     stream::{self, BoxStream},
 };
+use uuid::Uuid;
 
-use crate::Error;
+use crate::{Error, Ledger};
 
 /// Maximum number of ledger entries per page.
 pub(crate) const MAX_PAGE_ENTRIES: usize = 500;
 
-/// Streams all items after `start`. `read_page` returns the items after a position; an empty page ends the stream.
-pub(crate) fn stream_pages<'a, T: Send + 'a, P: Send + 'a, F>(
-    start: P,
-    read_page: impl Fn(P) -> F + Send + 'a,
-    position_of: fn(&T) -> P,
-) -> BoxStream<'a, Result<T, Error>>
-where
-    F: Future<Output = Result<Vec<T>, Error>> + Send + 'a,
-{
-    let read_next = move |after| {
-        let page = read_page(after);
-        async move {
-            let items = page.await?;
-            let last = items.last().map(position_of);
-            Ok::<_, Error>(last.map(|last| (stream::iter(items.into_iter().map(Ok)), last)))
+/// Entries of a ledger, read as they are needed.
+pub type EntryStream<'a> = BoxStream<'a, Result<LedgerEntry, Error>>;
+
+/// A part of a contest's ledger.
+#[derive(Debug, Clone)]
+pub enum EntryRange {
+    /// All entries after this batch, ordered by batch id.
+    After(Option<Uuid>),
+    /// The entries of a producer that have these numbers, in ascending order.
+    Numbered(Uuid, RangeInclusive<u64>),
+}
+
+impl EntryRange {
+    fn continue_after(&self, last: &LedgerEntry) -> Self {
+        match self {
+            Self::After(_) => Self::After(Some(last.batch)),
+            Self::Numbered(producer, all) => {
+                Self::Numbered(*producer, last.number + 1..=*all.end())
+            }
         }
+    }
+}
+
+pub(crate) fn stream_range<'a>(
+    ledger: &'a (impl Ledger + ?Sized),
+    contest: &str,
+    range: EntryRange,
+) -> EntryStream<'a> {
+    let read_next = move |(contest, range): (String, EntryRange)| async move {
+        let page = ledger.read_entries(&contest, &range).await?;
+        let rest = page
+            .last()
+            .map(|last| (contest, range.continue_after(last)));
+        Ok::<_, Error>(rest.map(|rest| (stream::iter(page.into_iter().map(Ok)), rest)))
     };
-    stream::try_unfold(start, read_next).try_flatten().boxed()
+    let pages = stream::try_unfold((contest.to_owned(), range), read_next);
+    pages.try_flatten().boxed()
 }

@@ -110,16 +110,12 @@ impl LogQuery {
             let found = values.find(|(field, _)| field.name == filter.name());
             filter.matches(found.map_or(&FieldValue::Missing, |(_, value)| value))
         };
-        self.counted
-            .is_none_or(|counted| counted == (verdict == BallotVerdict::Counted))
-            && self
-                .voter
-                .as_deref()
-                .is_none_or(|voter| ballot.voter.is_some_and(|name| is_same_text(name, voter)))
-            && self
-                .id
-                .as_deref()
-                .is_none_or(|id| ballot.id.to_string() == id)
+        let is_counted = verdict == BallotVerdict::Counted;
+        let has_voter = |voter| ballot.voter.is_some_and(|name| is_same_text(name, voter));
+
+        self.counted.is_none_or(|wanted| wanted == is_counted)
+            && self.voter.as_deref().is_none_or(has_voter)
+            && self.id.iter().all(|id| ballot.id.to_string() == *id)
             && self.fields.iter().all(has_value)
     }
 }

@@ -26,11 +26,10 @@ impl Default for ReadPermits {
 impl ReadPermits {
     /// Waits for a permit. On timeout returns an error for which [`Error::is_busy`] is true.
     pub(crate) async fn acquire(&self, timeout: Duration) -> Result<SemaphorePermit<'_>, Error> {
-        let acquired = tokio::time::timeout(timeout, self.0.acquire()).await;
-        acquired
-            .ok()
-            .and_then(Result::ok)
-            .ok_or_else(|| Error(BUSY_MESSAGE.to_owned()))
+        match tokio::time::timeout(timeout, self.0.acquire()).await {
+            Ok(Ok(permit)) => Ok(permit),
+            _ => Err(Error(BUSY_MESSAGE.to_owned())),
+        }
     }
 }
 

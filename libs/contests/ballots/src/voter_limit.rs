@@ -23,11 +23,8 @@ impl VoterLimit {
     /// Returns the limit for a batch that was built at this time; `None` if the contest has no limit.
     pub(crate) fn for_batch(definition: &Definition, built: Timestamp) -> Option<Self> {
         let max = definition.voters.max_ballots?;
-        let every = definition
-            .voters
-            .every
-            .and_then(|every| i64::try_from(every.as_millis()).ok());
-        let Some(every) = every.filter(|every| *every > 0) else {
+        let every = definition.voters.every.unwrap_or_default();
+        let Ok(every @ 1..) = i64::try_from(every.as_millis()) else {
             return Some(Self {
                 max,
                 period: 0,
@@ -35,9 +32,7 @@ impl VoterLimit {
             });
         };
         let period = built.as_millisecond().div_euclid(every);
-        let end = period
-            .checked_add(1)
-            .and_then(|next| next.checked_mul(every));
+        let end = (period + 1).checked_mul(every);
         Some(Self {
             max,
             period,

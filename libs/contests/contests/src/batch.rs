@@ -160,3 +160,10 @@ impl<'a> Batch<'a> {
             .unwrap_or_default()
     }
 }
+
+/// Returns the id under which a batch counts if it returns after it was given up. Cheap, because each duplicate needs it.
+pub fn renew_batch_id(id: Uuid) -> Uuid {
+    /// Far from the steps between the ids of one process.
+    const STEP: u128 = 0x1e37_79b9_7f4a_7c15;
+    Uuid::from_u128(id.as_u128().wrapping_add(STEP))
+}

@@ -40,10 +40,8 @@ impl CounterCopy {
         store: &(impl CounterStore + ?Sized),
         set: &CounterSet,
     ) -> Result<&Counts, Error> {
-        self.update_with(store, set, |counters, amounts| {
-            counters.extend(amounts.iter())
-        })
-        .await
+        let set_amounts = |all: &mut Counters, amounts: &Counters| all.extend(amounts.iter());
+        self.update_with(store, set, set_amounts).await
     }
 
     /// Like [`Self::update`], but `set_amounts` changes the counters, page by page.
@@ -67,10 +65,10 @@ impl CounterCopy {
                     None => amounts.insert(field, amount),
                 }
             }
-            let differing = amounts
-                .iter()
-                .filter(|(name, amount)| self.counts.counters.get(name) != Some(amount));
-            let changed = differing.collect();
+            let (known, amounts) = (&self.counts.counters, amounts.iter());
+            let changed = amounts
+                .filter(|(name, amount)| known.get(name) != Some(amount))
+                .collect();
             set_amounts(&mut self.counts.counters, &changed);
             self.cursor = page.cursor;
 

@@ -47,12 +47,15 @@ impl EmbeddedCounterStore {
         Ok(Self { database })
     }
 
-    async fn write<T, F>(&self, operation: &'static str, write: F) -> Result<T, Error>
-    where
-        F: FnOnce(&Transaction<'_>) -> rusqlite::Result<T> + Send + 'static,
-        T: Send + 'static,
-    {
-        measure(operation, async { Ok(self.database.write(write).await?) }).await
+    async fn write<T: Send + 'static>(
+        &self,
+        operation: &'static str,
+        set: &CounterSet,
+        write: impl FnOnce(&Transaction<'_>, &CounterSet) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<T, Error> {
+        let set = set.clone();
+        let written = self.database.write(move |tx| write(tx, &set));
+        measure(operation, async { Ok(written.await?) }).await
     }
 }
 
@@ -67,10 +70,8 @@ fn add_number(
 
     let select = "SELECT first, last FROM counter_range
                   WHERE contest = ?1 AND generation = ?2 AND producer = ?3 AND first <= ?4 ORDER BY first DESC LIMIT 1";
-    let before: Option<(i64, i64)> = tx
-        .prepare_cached(select)?
-        .query_row(key, |row| row.try_into())
-        .optional()?;
+    let mut select = tx.prepare_cached(select)?;
+    let before: Option<(i64, i64)> = select.query_row(key, |row| row.try_into()).optional()?;
     let first = match before {
         Some((_, last)) if last >= number => return Ok(false),
         Some((first, last)) if last + 1 == number => first,
@@ -79,18 +80,11 @@ fn add_number(
 
     let delete = "DELETE FROM counter_range
                   WHERE contest = ?1 AND generation = ?2 AND producer = ?3 AND first = ?4 + 1 RETURNING last";
-    let last: Option<i64> = tx
-        .prepare_cached(delete)?
-        .query_row(key, |row| row.get(0))
-        .optional()?;
+    let mut delete = tx.prepare_cached(delete)?;
+    let last: Option<i64> = delete.query_row(key, |row| row.get(0)).optional()?;
 
-    let range = params![
-        set.contest,
-        set.generation,
-        producer,
-        first,
-        last.unwrap_or(number)
-    ];
+    let last = last.unwrap_or(number);
+    let range = params![set.contest, set.generation, producer, first, last];
     tx.prepare_cached("REPLACE INTO counter_range VALUES (?1, ?2, ?3, ?4, ?5)")?
         .execute(range)?;
     Ok(true)
@@ -101,10 +95,8 @@ fn apply_entries(
     set: &CounterSet,
     entries: &[LedgerEntry],
 ) -> rusqlite::Result<Vec<bool>> {
-    let is_new: Vec<bool> = entries
-        .iter()
-        .map(|entry| add_number(tx, set, entry))
-        .collect::<rusqlite::Result<_>>()?;
+    let added = entries.iter().map(|entry| add_number(tx, set, entry));
+    let is_new: Vec<bool> = added.collect::<rusqlite::Result<_>>()?;
 
     let new = entries.iter().zip(&is_new).filter(|(_, is_new)| **is_new);
     let mut fields = Vec::from_iter(merge_increments(new.map(|(entry, _)| entry)));
@@ -138,10 +130,8 @@ fn read_numbers(db: &Connection, set: &CounterSet) -> rusqlite::Result<EntryNumb
     let mut numbers = EntryNumbers::default();
     while let Some(row) = rows.next()? {
         let (producer, first, last): ([u8; 16], i64, i64) = row.try_into()?;
-        numbers.insert(
-            Uuid::from_bytes(producer),
-            first.cast_unsigned()..=last.cast_unsigned(),
-        );
+        let range = first.cast_unsigned()..=last.cast_unsigned();
+        numbers.insert(Uuid::from_bytes(producer), range);
     }
     Ok(numbers)
 }
@@ -178,14 +168,14 @@ fn read_page(
                ORDER BY change, field LIMIT ?6";
     let end = first + MAX_CHANGES;
     let mut select = db.prepare_cached(sql)?;
-    let mut rows = select.query(params![
-        set.contest,
+    let mut rows = select.query((
+        &set.contest,
         set.generation,
         change,
-        field,
+        &field,
         end,
-        PAGE_FIELDS
-    ])?;
+        PAGE_FIELDS,
+    ))?;
 
     let mut fields = Vec::new();
     while let Some(row) = rows.next()? {
@@ -211,9 +201,11 @@ impl CounterStore for EmbeddedCounterStore {
         set: &CounterSet,
         entries: &[LedgerEntry],
     ) -> Result<Vec<bool>, Error> {
-        let (set, entries) = (set.clone(), entries.to_vec());
-        self.write("tally_apply", move |tx| apply_entries(tx, &set, &entries))
-            .await
+        let entries = entries.to_vec();
+        self.write("tally_apply", set, move |tx, set| {
+            apply_entries(tx, set, &entries)
+        })
+        .await
     }
 
     async fn read_numbers(&self, set: &CounterSet) -> Result<EntryNumbers, Error> {
@@ -223,26 +215,19 @@ impl CounterStore for EmbeddedCounterStore {
     }
 
     async fn mark_filled(&self, set: &CounterSet, entries: u64) -> Result<(), Error> {
-        let set = set.clone();
         let sql = "INSERT OR IGNORE INTO counter_filled SELECT ?1, ?2
                    WHERE ?4 <= coalesce((SELECT value FROM counter WHERE contest = ?1 AND generation = ?2 AND field = ?3), 0)";
-        self.write("tally_filled", move |tx| {
-            let parameters = params![
-                set.contest,
-                set.generation,
-                VERSION_FIELD,
-                entries.cast_signed()
-            ];
+        let entries = entries.cast_signed();
+        self.write("tally_filled", set, move |tx, set| {
+            let parameters = (&set.contest, set.generation, VERSION_FIELD, entries);
             tx.execute(sql, parameters).map(drop)
         })
         .await
     }
 
     async fn read_version(&self, set: &CounterSet) -> Result<Option<u64>, Error> {
-        measure("tally_version", async {
-            Ok(self.database.read(|db| read_version(db, set))?)
-        })
-        .await
+        let read = async { Ok(self.database.read(|db| read_version(db, set))?) };
+        measure("tally_version", read).await
     }
 
     async fn read_page(
@@ -258,14 +243,12 @@ impl CounterStore for EmbeddedCounterStore {
     async fn read_counter(&self, set: &CounterSet, counter: &str) -> Result<i64, Error> {
         let sql = "SELECT coalesce(max(value), 0) FROM counter WHERE contest = ?1 AND generation = ?2 AND field = ?3";
         let key = params![set.contest, set.generation, counter];
-        Ok(self
-            .database
-            .read(|db| db.query_row(sql, key, |row| row.get(0)))?)
+        let read = |db: &Connection| db.query_row(sql, key, |row| row.get(0));
+        Ok(self.database.read(read)?)
     }
 
     async fn delete_set(&self, set: &CounterSet) -> Result<(), Error> {
-        let set = set.clone();
-        self.write("tally_drop", move |tx| {
+        self.write("tally_drop", set, |tx, set| {
             for table in ["counter", "counter_range", "counter_filled"] {
                 let sql = format!("DELETE FROM {table} WHERE contest = ?1 AND generation = ?2");
                 tx.execute(&sql, params![set.contest, set.generation])?;
@@ -282,8 +265,6 @@ impl CounterStore for EmbeddedCounterStore {
     }
 
     async fn check_ready(&self) -> Result<(), Error> {
-        Ok(self
-            .database
-            .read(|db| db.query_row("SELECT 1", [], |_| Ok(())))?)
+        Ok(self.database.read(|db| db.execute_batch("SELECT 1"))?)
     }
 }

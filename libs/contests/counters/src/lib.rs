@@ -30,6 +30,16 @@ pub struct CounterSet {
     pub generation: u32,
 }
 
+impl CounterSet {
+    /// Returns the first generation of a round.
+    pub fn first(contest: &str) -> Self {
+        Self {
+            contest: contest.to_owned(),
+            generation: 1,
+        }
+    }
+}
+
 /// Store of contest counters.
 #[async_trait]
 pub trait CounterStore: Send + Sync + 'static {

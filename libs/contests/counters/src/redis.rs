@@ -11,7 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use contests::{EntryNumbers, LedgerEntry};
 use futures::future::BoxFuture;
-use redis::cmd;
+use redis::{FromRedisValue, cmd};
 use redis_client::{Client, Script};
 use state_base::{ConnectError, Error, measure, read_incarnation};
 use uuid::Uuid;
@@ -134,15 +134,8 @@ return {0, write == head and scan == '' and 1 or 0, write, scan, size, changes, 
 ",
 );
 
-type PageReply = (
-    bool,
-    bool,
-    String,
-    String,
-    Option<usize>,
-    Vec<String>,
-    Vec<String>,
-);
+/// Reply of [`READ_PAGE`], with lists of type `L`.
+type PageReply<L = Vec<String>> = (bool, bool, String, String, Option<usize>, L, L);
 
 /// Returns each producer with its ranges.
 static READ_NUMBERS: Script = Script::new(
@@ -172,31 +165,33 @@ pub struct RedisCounterStore {
 impl RedisCounterStore {
     /// Connects to a server or cluster that evicts no data.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
-        Ok(Self {
-            client: state_base::open_client(url).await?,
-        })
+        let client = state_base::open_client(url).await?;
+        Ok(Self { client })
     }
 
     /// Applies the time limit and measures the operation.
     fn run_operation<'a, T: 'a>(
         &'a self,
         operation: &'static str,
-        work: impl Future<Output = Result<T, Error>> + Send + 'a,
+        work: impl Future<Output = Result<T, impl Into<Error>>> + Send + 'a,
     ) -> BoxFuture<'a, Result<T, Error>> {
-        Box::pin(async move {
-            let late = |_| {
-                Error(format!(
-                    "no answer within {} s",
-                    OPERATION_TIMEOUT.as_secs()
-                ))
-            };
-            measure(operation, async {
-                tokio::time::timeout(OPERATION_TIMEOUT, work)
-                    .await
-                    .map_err(late)?
-            })
-            .await
-        })
+        Box::pin(measure(operation, async {
+            match tokio::time::timeout(OPERATION_TIMEOUT, work).await {
+                Ok(result) => result.map_err(Into::into),
+                Err(_) => Err(Error(format!("no answer within {OPERATION_TIMEOUT:?}"))),
+            }
+        }))
+    }
+
+    /// Runs a script on the hash of a set.
+    async fn run_script<T: FromRedisValue>(
+        &self,
+        script: &Script,
+        set: &CounterSet,
+        arguments: &[Vec<u8>],
+    ) -> Result<T, Error> {
+        let keys = [name_key(set)];
+        Ok(script.run(&self.client, &keys, arguments).await?)
     }
 
     /// Applies entries together, unless the set contains some. Returns the positions of those, from 1.
@@ -207,10 +202,8 @@ impl RedisCounterStore {
     ) -> Result<Vec<usize>, Error> {
         let mut arguments = vec![entries.len().to_string()];
         for entry in entries {
-            arguments.extend([
-                entry.producer.simple().to_string(),
-                entry.number.to_string(),
-            ]);
+            arguments.push(entry.producer.simple().to_string());
+            arguments.push(entry.number.to_string());
         }
         for (field, amount) in merge_increments(entries.iter().copied()) {
             arguments.extend([field, amount.to_string()]);
@@ -218,9 +211,7 @@ impl RedisCounterStore {
         arguments.push(Uuid::now_v7().simple().to_string());
 
         let arguments = Vec::from_iter(arguments.into_iter().map(String::into_bytes));
-        Ok(APPLY_ENTRIES
-            .run(&self.client, &[name_key(set)], &arguments)
-            .await?)
+        self.run_script(&APPLY_ENTRIES, set, &arguments).await
     }
 }
 
@@ -240,9 +231,8 @@ impl CounterStore for RedisCounterStore {
             loop {
                 let new = Vec::from_iter((0..entries.len()).filter(|at| is_new[*at]));
                 if new.is_empty() {
-                    return Ok(is_new);
+                    return Ok::<_, Error>(is_new);
                 }
-
                 let selected = Vec::from_iter(new.iter().map(|at| &entries[*at]));
                 let known = self.try_to_apply(set, &selected).await?;
                 if known.is_empty() {
@@ -257,46 +247,34 @@ impl CounterStore for RedisCounterStore {
     }
 
     async fn read_numbers(&self, set: &CounterSet) -> Result<EntryNumbers, Error> {
-        let read = async {
-            let found: Vec<(String, Vec<u64>)> = READ_NUMBERS
-                .run(&self.client, &[name_key(set)], &[])
-                .await?;
+        let read = self.run_script(&READ_NUMBERS, set, &[]);
+        let found: Vec<(String, Vec<u64>)> = self.run_operation("tally_remembered", read).await?;
 
-            let mut numbers = EntryNumbers::default();
-            for (producer, ranges) in found {
-                let producer = producer
-                    .parse()
-                    .map_err(|_| Error("the counters name an invalid producer".to_owned()))?;
-                for [first, last] in ranges.as_chunks().0 {
-                    numbers.insert(producer, *first..=*last);
-                }
+        let mut numbers = EntryNumbers::default();
+        for (producer, ranges) in found {
+            let invalid = |_| Error("the counters name an invalid producer".to_owned());
+            let producer = producer.parse().map_err(invalid)?;
+            for [first, last] in ranges.as_chunks().0 {
+                numbers.insert(producer, *first..=*last);
             }
-            Ok(numbers)
-        };
-        self.run_operation("tally_remembered", read).await
+        }
+        Ok(numbers)
     }
 
     async fn mark_filled(&self, set: &CounterSet, entries: u64) -> Result<(), Error> {
         let arguments = [VERSION_FIELD, &entries.to_string(), FILLED_FIELD].map(Vec::from);
-        let mark = async {
-            Ok(SET_IF_REACHED
-                .run(&self.client, &[name_key(set)], &arguments)
-                .await?)
-        };
+        let mark = self.run_script(&SET_IF_REACHED, set, &arguments);
         self.run_operation("tally_filled", mark).await
     }
 
     async fn read_version(&self, set: &CounterSet) -> Result<Option<u64>, Error> {
-        let key = name_key(set);
-        let read = async {
-            let fields = [VERSION_FIELD, FILLED_FIELD];
-            let (version, filled): (Option<u64>, Option<u8>) = self
-                .client
-                .run(&key, cmd("HMGET").arg(&key).arg(&fields))
-                .await?;
-            Ok(filled.and(Some(version.unwrap_or(0))))
-        };
-        self.run_operation("tally_version", read).await
+        let (key, mut get) = (name_key(set), cmd("HMGET"));
+        let read = self
+            .client
+            .run(&key, get.arg(&key).arg(&[VERSION_FIELD, FILLED_FIELD]));
+        let (version, filled): (Option<u64>, Option<u8>) =
+            self.run_operation("tally_version", read).await?;
+        Ok(filled.and(Some(version.unwrap_or(0))))
     }
 
     async fn read_page(
@@ -305,11 +283,7 @@ impl CounterStore for RedisCounterStore {
         after: &CounterCursor,
     ) -> Result<CounterPage, Error> {
         let arguments = [&after.change, &after.field].map(|part| part.as_bytes().to_vec());
-        let read = async {
-            Ok(READ_PAGE
-                .run(&self.client, &[name_key(set)], &arguments)
-                .await?)
-        };
+        let read = self.run_script(&READ_PAGE, set, &arguments);
         let (is_first, is_last, change, field, size, changes, scanned): PageReply =
             self.run_operation("tally_counts", read).await?;
 
@@ -335,23 +309,16 @@ impl CounterStore for RedisCounterStore {
     }
 
     async fn read_counter(&self, set: &CounterSet, counter: &str) -> Result<i64, Error> {
-        let key = name_key(set);
-        let read = async {
-            Ok(self
-                .client
-                .run(&key, cmd("HGET").arg(&key).arg(counter))
-                .await?)
-        };
+        let (key, mut get) = (name_key(set), cmd("HGET"));
+        let read = self.client.run(&key, get.arg(&key).arg(counter));
         let amount: Option<i64> = self.run_operation("tally_counts", read).await?;
         Ok(amount.unwrap_or(0))
     }
 
     async fn delete_set(&self, set: &CounterSet) -> Result<(), Error> {
-        let key = name_key(set);
-        self.run_operation("tally_drop", async {
-            Ok(self.client.run(&key, cmd("UNLINK").arg(&key)).await?)
-        })
-        .await
+        let (key, mut unlink) = (name_key(set), cmd("UNLINK"));
+        let delete = self.client.run(&key, unlink.arg(&key));
+        self.run_operation("tally_drop", delete).await
     }
 
     async fn delete_old_formats(&self) -> Result<(), Error> {
@@ -384,9 +351,7 @@ impl CounterStore for RedisCounterStore {
     }
 
     async fn check_ready(&self) -> Result<(), Error> {
-        self.run_operation("tally_ready", async {
-            read_incarnation(&self.client).await.map(drop)
-        })
-        .await
+        let read = read_incarnation(&self.client);
+        self.run_operation("tally_ready", read).await.map(drop)
     }
 }

@@ -264,11 +264,6 @@ impl Bus for EmbeddedBus {
         consumer::run(&self.shared, queue, handler, shutdown).await;
     }
 
-    /// Always true: [`Bus::queue_depth`] counts a message as unacknowledged from the moment it leaves its queue.
-    fn has_read_until(&self, _then: Instant) -> bool {
-        true
-    }
-
     async fn queue_depth(&self, queue: &str) -> Result<QueueDepth, BrokerError> {
         if queue == DEAD_LETTER_QUEUE {
             let ready = self

@@ -16,7 +16,6 @@ use async_trait::async_trait;
 use futures::future::try_join_all;
 pub use handler::{Delivery, DeliveryGuard, Handler, HandlerError};
 pub use message::{DeadLetter, MAX_MESSAGE_BYTES, Message, Route};
-use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::topology::{QueueSet, delay_queue_name, suspects_queue_name};
@@ -157,10 +156,6 @@ pub trait Bus: Send + Sync + 'static {
     fn count_subscriptions(&self) -> u64 {
         0
     }
-
-    /// Returns true if all ballots delivered to this process before `then` have reached their handlers. Only the
-    /// embedded bus knows this. On a broker, the markers of `tally` prove it.
-    fn has_read_until(&self, then: Instant) -> bool;
 
     /// Checks that the bus can accept messages now, for `/readyz`.
     async fn check_ready(&self) -> Result<(), BrokerError>;

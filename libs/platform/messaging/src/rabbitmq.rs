@@ -288,10 +288,6 @@ impl Bus for RabbitMqBus {
         self.subscriptions.load(Ordering::Relaxed)
     }
 
-    fn has_read_until(&self, _then: Instant) -> bool {
-        false
-    }
-
     async fn queue_depth(&self, queue: &str) -> Result<QueueDepth, BrokerError> {
         let connection = self.admin_connection().await?;
         if let Some(group) = topology::find_queue(queue).filter(|queue| queue.is_group) {

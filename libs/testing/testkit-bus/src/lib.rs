@@ -110,10 +110,6 @@ impl Bus for RecordingBus {
         self.inner.count_subscriptions()
     }
 
-    fn has_read_until(&self, then: Instant) -> bool {
-        self.inner.has_read_until(then)
-    }
-
     async fn check_ready(&self) -> Result<(), BrokerError> {
         self.inner.check_ready().await
     }

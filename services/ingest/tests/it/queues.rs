@@ -98,10 +98,6 @@ impl Bus for FaultyBus {
         self.bus.consume(queue, handler, shutdown).await;
     }
 
-    fn has_read_until(&self, then: tokio::time::Instant) -> bool {
-        self.bus.has_read_until(then)
-    }
-
     async fn queue_depth(&self, queue: &str) -> Result<QueueDepth, BrokerError> {
         self.bus.queue_depth(queue).await
     }

@@ -13,11 +13,7 @@ pub(super) async fn compare_counts(
     counts: &[AcceptedCount],
     ledger: &LedgerSums,
 ) -> Result<Vec<ComparedCount>, ballots::Error> {
-    let summaries: HashMap<_, _> = ledger
-        .producers
-        .iter()
-        .map(|summary| (summary.producer, summary))
-        .collect();
+    let summaries = HashMap::<_, _>::from_iter(ledger.producers.iter().map(|s| (s.producer, s)));
     let mut compared = Vec::with_capacity(counts.len());
 
     for count in counts.iter().copied() {
@@ -41,16 +37,8 @@ pub(super) fn list_unstored_counts(
     ledger: &LedgerSums,
     now: Timestamp,
 ) -> Vec<AcceptedCount> {
-    let stored: HashMap<_, _> = counts
-        .iter()
-        .map(|count| (count.producer, count.ballots))
-        .collect();
-    let silent = ledger
-        .producers
-        .iter()
-        .filter(|summary| summary.is_silent(now));
-    let ahead = silent.filter(|summary| {
-        summary.ballots > stored.get(&summary.producer).copied().unwrap_or_default()
-    });
+    let stored = HashMap::<_, _>::from_iter(counts.iter().map(|c| (c.producer, c.ballots)));
+    let silent = ledger.producers.iter().filter(|one| one.is_silent(now));
+    let ahead = silent.filter(|one| one.ballots > *stored.get(&one.producer).unwrap_or(&0));
     ahead.map(AcceptedCount::from_summary).collect()
 }

@@ -10,7 +10,7 @@ use contests::{Batch, LedgerEntry};
 use jiff::{SignedDuration, Timestamp};
 use messaging::topology::VOTES;
 
-use super::{BatchCounter, DeliveredBatch, RoundError};
+use super::{BatchCounter, DeliveredBatch};
 use crate::{StoreError, audit::Auditor};
 
 /// Age from which a batch is looked up before it is counted. This only saves a command: a younger one that was given up
@@ -32,9 +32,10 @@ impl BatchCounter {
         };
 
         // Most of them are not lost, but in flight.
-        if !auditor.audit_since(contest, None).await?.is_proven {
-            let reason = "some ballots are still being counted";
-            return Err(StoreError::Interrupted(reason.to_owned()));
+        if !auditor.audit(contest).await?.is_proven {
+            return Err(StoreError::interrupted(
+                "some ballots are still being counted",
+            ));
         }
 
         let mut supplements = Vec::new();
@@ -44,7 +45,7 @@ impl BatchCounter {
                     let group = &VOTES;
                     let counted = self.count_batches(&[DeliveredBatch { group, body }]).await;
                     if let [Err(error)] = &counted[..] {
-                        return Err(StoreError::Interrupted(error.to_string()));
+                        return Err(StoreError::interrupted(error));
                     }
                 }
                 UnfinishedBatch::Claims(batch) => {
@@ -65,7 +66,7 @@ impl BatchCounter {
     pub(super) async fn renew_given_up(
         &self,
         mut delivered: Vec<DeliveredBatch>,
-    ) -> Result<Vec<DeliveredBatch>, RoundError> {
+    ) -> Result<Vec<DeliveredBatch>, StoreError> {
         let recent = Timestamp::now() - MIN_AGE;
         let find_old_id = |source: &DeliveredBatch| {
             let header = Batch::decode_header(&source.body).ok()?;
@@ -94,12 +95,13 @@ impl BatchCounter {
     }
 
     /// Takes back what any attempt has claimed under the old id of a batch.
-    async fn release_claims(&self, source: &DeliveredBatch) -> Result<(), RoundError> {
+    async fn release_claims(&self, source: &DeliveredBatch) -> Result<(), StoreError> {
         if let Ok(batch) = Batch::decode(&source.body)
             && let Some(mut checked) = self.check_batch(source, batch).await?
         {
             checked.is_late = true;
-            self.log_valid_ballots(&[Ok(checked)]).await?;
+            let late = checked.to_incoming();
+            self.stores.ballots.log_batches(late.as_slice()).await?;
         }
         Ok(())
     }

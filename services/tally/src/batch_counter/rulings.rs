@@ -17,7 +17,7 @@ use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
-use super::{BatchCounter, CountError, EntryResult};
+use super::{BatchCounter, EntryResult};
 use crate::{
     StoreError,
     verdicts::{name_logged_ballot, order_values, search_log, select_target},
@@ -35,82 +35,41 @@ const MAX_WAIT: SignedDuration = SignedDuration::from_mins(2);
 /// Size of an entry's keys after which no further batch is read. An entry is one document of MongoDB, of up to 16 MB.
 const MAX_ENTRY_BYTES: usize = 4 << 20;
 
-/// Reason why the rulings of a batch cannot be applied now.
-#[derive(Debug, thiserror::Error)]
-enum RulingError {
-    #[error("earlier strikes took long")]
-    Late,
-    #[error("a ballot to strike is logged, but not counted yet")]
-    Early,
-    #[error(transparent)]
-    Ballots(#[from] ballots::Error),
-    #[error(transparent)]
-    Records(#[from] blobs::Error),
-    #[error(transparent)]
-    Counters(#[from] StoreError),
-}
-
 impl BatchCounter {
     /// Adds marks and effects to the entry of the rulings. `unwritten` has the entries that are written with it, and
-    /// `began` is the time of the round's first ruling. A failure concerns no other batch.
-    pub(super) async fn complete_entry(
+    /// `began` is the time of the round's first ruling.
+    pub(super) async fn apply_rulings(
         &self,
         mut entry: LedgerEntry,
         rulings: &[BatchRuling<'_>],
         unwritten: &[EntryResult],
         began: Instant,
-    ) -> EntryResult {
-        let applied = if began.elapsed() < ROUND_TIME {
-            self.apply_rulings(rulings, &mut entry, unwritten).await
-        } else {
-            Err(RulingError::Late)
-        };
-        applied.map(|()| entry).map_err(|error| match error {
-            RulingError::Records(blobs::Error::Corrupt { .. }) => {
-                CountError::UnreadableContest(error.to_string())
-            }
-            _ => CountError::Retry(error.to_string()),
-        })
-    }
-
-    async fn apply_rulings(
-        &self,
-        rulings: &[BatchRuling<'_>],
-        entry: &mut LedgerEntry,
-        unwritten: &[EntryResult],
-    ) -> Result<(), RulingError> {
+    ) -> Result<LedgerEntry, StoreError> {
+        if began.elapsed() >= ROUND_TIME {
+            return Err(StoreError::interrupted("earlier strikes took long"));
+        }
         // The ledger keeps the first entry of a batch.
-        if self
-            .stores
-            .ballots
-            .find_entry(&entry.contest, entry.batch)
-            .await?
-            .is_some()
-        {
-            return Ok(());
+        let (ledger, contest) = (&self.stores.ballots, &entry.contest.clone());
+        if ledger.find_entry(contest, entry.batch).await?.is_some() {
+            return Ok(entry);
         }
 
         // Shows to readers of the log that they need the counters.
         self.key_limits
-            .find_excess_keys(&entry.contest, RULING_COUNT, 1, &[""])
+            .find_excess_keys(contest, RULING_COUNT, 1, &[""])
             .await?;
-        let counts = self.counter_cache.read_counts(&entry.contest).await?.counts;
+        let counts = self.counter_cache.read_counts(contest).await?.counts;
 
-        let voters = rulings
-            .iter()
-            .filter(|ruling| matches!(ruling.target, StrikeTarget::Voter(_)))
-            .count();
+        let is_on_voter = |one: &&BatchRuling<'_>| matches!(one.target, StrikeTarget::Voter(_));
+        let voters = rulings.iter().filter(is_on_voter).count();
         let time = VOTER_TIME.min(BATCH_TIME.div_f64(voters.max(1) as f64));
         for ruling in rulings {
             let deadline = Instant::now() + time;
-            let targets = self
-                .find_targets(&entry.contest, ruling, time * 3 / 4)
-                .await?;
-            self.apply_ruling(ruling, targets, &counts, entry, unwritten, deadline)
+            let targets = self.find_targets(contest, ruling, time * 3 / 4).await?;
+            self.apply_ruling(ruling, targets, &counts, &mut entry, unwritten, deadline)
                 .await?;
         }
-
-        Ok(())
+        Ok(entry)
     }
 
     /// Returns the counted ballots that a ruling concerns, as far as the round's limit allows.
@@ -119,20 +78,15 @@ impl BatchCounter {
         contest: &str,
         ruling: &BatchRuling<'_>,
         time: Duration,
-    ) -> Result<Vec<LoggedBallot>, RulingError> {
+    ) -> Result<Vec<LoggedBallot>, StoreError> {
         let query = LogQuery {
             until: Some(ruling.time),
             counted: Some(true),
             ..select_target(ruling.target)
         };
         let mut found = Vec::new();
-        let search = search_log(
-            &*self.stores.ballots,
-            contest,
-            query,
-            MAX_STRUCK_BALLOTS,
-            &mut found,
-        );
+        let log = &*self.stores.ballots;
+        let search = search_log(log, contest, query, MAX_STRUCK_BALLOTS, &mut found);
 
         match ruling.target {
             StrikeTarget::Ballot(_) => search.await?,
@@ -148,8 +102,8 @@ impl BatchCounter {
         found.retain(|row| Ruling::of_tenant(&row.tenant).is_none());
         let names: Vec<String> = found.iter().map(name_logged_ballot).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let excess = self
-            .key_limits
+        let limits = &self.key_limits;
+        let excess = limits
             .find_excess_keys(contest, MARKS, MAX_STRUCK_BALLOTS, &names)
             .await?;
         found.retain(|row| !excess.contains(&name_logged_ballot(row)));
@@ -164,7 +118,7 @@ impl BatchCounter {
         entry: &mut LedgerEntry,
         unwritten: &[EntryResult],
         deadline: Instant,
-    ) -> Result<(), RulingError> {
+    ) -> Result<(), StoreError> {
         let mut increments = Vec::new();
         let mut by_batch = BTreeMap::<Uuid, Vec<LoggedBallot>>::new();
         for row in targets {
@@ -178,29 +132,20 @@ impl BatchCounter {
         }
 
         let mut bytes = count_key_bytes(&entry.increments) + count_key_bytes(&increments);
+        let (definitions, contest) = (&self.definitions, &entry.contest);
         for (batch, mut rows) in by_batch {
-            let stored = self
-                .stores
-                .ballots
-                .find_entry(&entry.contest, batch)
-                .await?;
-            let Some(counted) = stored.as_ref().or_else(|| {
-                unwritten
-                    .iter()
-                    .flatten()
-                    .find(|other| other.batch == batch)
-            }) else {
+            let stored = self.stores.ballots.find_entry(contest, batch).await?;
+            let mut known = stored.iter().chain(unwritten.iter().flatten());
+            let Some(counted) = known.find(|other| other.batch == batch) else {
                 if Timestamp::now().duration_since(ruling.time) < MAX_WAIT {
-                    return Err(RulingError::Early);
+                    let reason = "a ballot to strike is logged, but not counted yet";
+                    return Err(StoreError::interrupted(reason));
                 }
                 continue;
             };
 
-            let Some(definition) = self
-                .definitions
-                .read_definition(&entry.contest, counted.revision)
-                .await?
-            else {
+            let definition = definitions.read_definition(contest, counted.revision);
+            let Some(definition) = definition.await? else {
                 continue;
             };
             let all = self
@@ -234,37 +179,22 @@ impl BatchCounter {
         definition: &Definition,
         entry: &LedgerEntry,
         rows: &mut Vec<LoggedBallot>,
-    ) -> Result<Vec<Vec<FieldValue<'static>>>, RulingError> {
+    ) -> Result<Vec<Vec<FieldValue<'static>>>, StoreError> {
         if !CountedBatch::needs_ballots(definition) {
             return Ok(vec![]);
         }
 
-        let until = Some(entry.time + SignedDuration::from_millis(1));
-        let query = LogQuery {
-            since: Some(entry.time),
-            until,
-            counted: Some(true),
-            ..LogQuery::default()
-        };
-        let mut all = Vec::new();
-        search_log(
-            &*self.stores.ballots,
-            &entry.contest,
-            query,
-            usize::MAX,
-            &mut all,
-        )
-        .await?;
-        all.retain(|row| row.batch == entry.batch);
+        let log = &self.stores.ballots;
+        let mut all = log.read_counted(&entry.contest, &[entry]).await?;
 
         let is_whole = all.len() as u64 == entry.counted;
         let ids: HashSet<_> = all.iter().map(|row| (&row.tenant, &row.id)).collect();
         rows.retain(|row| is_whole && ids.contains(&(&row.tenant, &row.id)));
 
-        let ballots = all
-            .iter()
-            .filter(|row| Ruling::of_tenant(&row.tenant).is_none());
-        Ok(ballots.map(|row| order_values(definition, row)).collect())
+        all.retain(|row| Ruling::of_tenant(&row.tenant).is_none());
+        Ok(Vec::from_iter(
+            all.iter().map(|row| order_values(definition, row)),
+        ))
     }
 }
 

@@ -16,7 +16,7 @@ fn create_waiting(sizes: &[usize]) -> (WaitingBatches, Vec<Answer>) {
             WaitingBatch {
                 delivered,
                 reply,
-                byte_permits: None,
+                _byte_permits: None,
                 is_repeated: false,
             },
             answer,

@@ -1,10 +1,13 @@
 //! Writes the supplements that a round lacks, in one pass over its ledger.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    sync::Arc,
+};
 
-use ballots::LoggedBallot;
+use ballots::{BallotStore, LoggedBallot};
 use contests::{
-    Definition, Increment, LedgerEntry,
+    ContestRevision, Definition, Increment, LedgerEntry,
     catch_up::{
         Addition, CountedBallot, CountedRows, Coverage, Cut, RevisionSurvey, Supplement,
         share_id_prefix,
@@ -39,21 +42,24 @@ impl LedgerPage {
         self.entries.push(entry);
     }
 
+    /// Returns the entries that have ballots.
+    fn list_sources(&self) -> impl Iterator<Item = &LedgerEntry> {
+        self.entries.iter().filter(|one| one.count_ballots() > 0)
+    }
+
     fn ends_before(&self, next: Uuid) -> bool {
         let is_full = self.ballots >= MAX_PAGE_BALLOTS
             || self.entries.len() >= MAX_PAGE_ENTRIES
             || self.increments >= MAX_PAGE_INCREMENTS;
-        is_full
-            && self
-                .entries
-                .last()
-                .is_some_and(|last| !share_id_prefix(last.batch, next))
+        let last = self.entries.last();
+        is_full && last.is_some_and(|last| !share_id_prefix(last.batch, next))
     }
 }
 
 /// One attempt to complete a round.
 pub(super) struct CatchUpPass<'a> {
     counter: &'a BatchCounter,
+    log: &'a dyn BallotStore,
     definition: &'a Definition,
     log_name: String,
     /// Struck ballots at its beginning, by batch.
@@ -73,10 +79,10 @@ impl<'a> CatchUpPass<'a> {
     ) -> Result<Self, StoreError> {
         let log_name = contest.log_name();
         let counts = counter.counter_cache.read_counts(&log_name).await?.counts;
-        let definition = &contest.definition;
         Ok(Self {
             counter,
-            definition,
+            log: &*counter.stores.ballots,
+            definition: &contest.definition,
             log_name,
             struck: counts.group_struck(),
             needs_survey: counts.count_unsurveyed() > 0,
@@ -109,46 +115,32 @@ impl<'a> CatchUpPass<'a> {
         }
 
         let mut survey = RevisionSurvey::default();
-        let mut entries = self
-            .counter
-            .stores
-            .ballots
-            .stream_entries(&self.log_name, None);
+        let mut entries = self.log.stream_entries(&self.log_name, None);
         while let Some(entry) = entries.try_next().await? {
             survey.add_entry(&entry);
         }
 
-        self.counter
-            .count_supplements(Vec::from_iter(survey.finish()))
-            .await
-            .map(drop)
+        let result = Vec::from_iter(survey.finish());
+        self.counter.count_supplements(result).await.map(drop)
     }
 
     async fn supplement_ledger(&mut self, coverage: &Coverage) -> Result<(), StoreError> {
-        let struck = std::mem::take(&mut self.struck);
         let mut check = None;
         let mut page = LedgerPage::default();
-        let mut entries = self
-            .counter
-            .stores
-            .ballots
-            .stream_entries(&self.log_name, None);
+        let mut entries = self.log.stream_entries(&self.log_name, None);
 
         while let Some(entry) = entries.try_next().await? {
             if page.ends_before(entry.batch) {
-                self.supplement_page(std::mem::take(&mut page), coverage, &struck)
+                self.supplement_page(std::mem::take(&mut page), coverage)
                     .await?;
             }
             check.get_or_insert_with(|| {
-                let checks = coverage
-                    .recounts
-                    .iter()
-                    .map(|tally| Cut::confirm_check(tally));
-                entry.create_note(checks.collect())
+                let tallies = coverage.recounts.iter();
+                entry.create_note(tallies.map(|tally| Cut::confirm_check(tally)).collect())
             });
             page.add(entry);
         }
-        self.supplement_page(page, coverage, &struck).await?;
+        self.supplement_page(page, coverage).await?;
 
         match check {
             Some(note) if coverage.missing.is_empty() => self.store(note).await,
@@ -160,28 +152,21 @@ impl<'a> CatchUpPass<'a> {
         &mut self,
         page: LedgerPage,
         coverage: &Coverage,
-        struck: &BTreeMap<Uuid, BTreeSet<String>>,
     ) -> Result<(), StoreError> {
         // A recount builds on the supplement of a late tally.
         if coverage.missing.is_empty() {
-            return self.recount_page(page, &coverage.recounts, struck).await;
+            return self.recount_page(page, &coverage.recounts).await;
         }
 
         let stored = HashSet::<Uuid>::from_iter(page.entries.iter().map(|entry| entry.batch));
         let mut sources = Vec::new();
         let mut wanted: BTreeMap<_, Vec<&LedgerEntry>> = BTreeMap::new();
 
-        for source in page
-            .entries
-            .iter()
-            .filter(|entry| entry.count_ballots() > 0)
-        {
+        for source in page.list_sources() {
             for addition in coverage.missing.get(&source.revision).into_iter().flatten() {
                 if !stored.contains(&addition.name_entry(source.batch)) {
-                    wanted
-                        .entry((source.revision, addition))
-                        .or_default()
-                        .push(source);
+                    let group = (source.revision, addition);
+                    wanted.entry(group).or_default().push(source);
                     sources.push(source);
                 }
             }
@@ -191,40 +176,23 @@ impl<'a> CatchUpPass<'a> {
         }
 
         sources.dedup_by_key(|source| source.batch);
-        let rows = self
-            .counter
-            .stores
-            .ballots
-            .read_counted(&self.log_name, &sources)
-            .await?;
+        let rows = self.log.read_counted(&self.log_name, &sources).await?;
         let ballots = group_ballots(self.definition, &rows);
 
         for ((revision, addition), sources) in wanted {
-            let Some(earlier) = self
-                .counter
-                .definitions
-                .read_definition(&self.log_name, revision)
-                .await?
-            else {
+            let Some(earlier) = self.read_revision(revision).await? else {
                 continue;
             };
             let supplement = Supplement::new(addition.clone(), self.definition, &earlier);
             for source in sources {
                 let ballots = ballots.get(&source.batch).map_or(&[][..], Vec::as_slice);
                 let mut entry = supplement.create_entry(source, ballots);
-                self.counter
-                    .key_limits
-                    .limit_keys(supplement.definition(), &mut entry)
-                    .await?;
+                self.limit_keys(&supplement, &mut entry).await?;
 
                 // In the same entry, because `retention` may delete the ballots before a later pass.
-                if let Some(struck) = struck.get(&source.batch) {
-                    entry.add_rulings(supplement.trace_strikes(
-                        source.batch,
-                        &entry,
-                        ballots,
-                        struck,
-                    ));
+                if let Some(struck) = self.struck.get(&source.batch) {
+                    let effects = supplement.trace_strikes(source.batch, &entry, ballots, struck);
+                    entry.add_rulings(effects);
                 }
                 self.store(entry).await?;
             }
@@ -237,20 +205,13 @@ impl<'a> CatchUpPass<'a> {
         &mut self,
         page: LedgerPage,
         tallies: &BTreeSet<String>,
-        struck: &BTreeMap<Uuid, BTreeSet<String>>,
     ) -> Result<(), StoreError> {
         let by_id =
             HashMap::<_, _>::from_iter(page.entries.iter().map(|entry| (entry.batch, entry)));
         let mut cut = Vec::new();
-        for source in page
-            .entries
-            .iter()
-            .filter(|entry| entry.count_ballots() > 0)
-        {
-            for tally in tallies
-                .iter()
-                .filter_map(|name| self.definition.find_tally(name))
-            {
+        for source in page.list_sources() {
+            let names = tallies.iter();
+            for tally in names.filter_map(|name| self.definition.find_tally(name)) {
                 let rows = CountedRows::collect(tally, source, |id| by_id.get(&id).copied());
                 if rows.needs_recount() {
                     cut.push((tally, rows));
@@ -263,35 +224,21 @@ impl<'a> CatchUpPass<'a> {
 
         let mut sources = Vec::from_iter(cut.iter().map(|(_, rows)| rows.source()));
         sources.dedup_by_key(|source| source.batch);
-        let BatchCounter {
-            stores,
-            definitions,
-            key_limits,
-            ..
-        } = self.counter;
-        let logged = stores
-            .ballots
-            .read_counted(&self.log_name, &sources)
-            .await?;
+        let logged = self.log.read_counted(&self.log_name, &sources).await?;
         let ballots = group_ballots(self.definition, &logged);
 
         for (tally, rows) in cut {
             let source = rows.source();
-            let Some(earlier) = definitions
-                .read_definition(&self.log_name, source.revision)
-                .await?
-            else {
+            let Some(earlier) = self.read_revision(source.revision).await? else {
                 continue;
             };
             let supplement = Supplement::new(Addition::rows_of(tally), self.definition, &earlier);
             let ballots = ballots.get(&source.batch).map_or(&[][..], Vec::as_slice);
 
             let mut entry = rows.begin_recount(&supplement, ballots);
-            key_limits
-                .limit_keys(supplement.definition(), &mut entry)
-                .await?;
+            self.limit_keys(&supplement, &mut entry).await?;
             rows.finish_recount(&mut entry);
-            if let Some(struck) = struck.get(&source.batch) {
+            if let Some(struck) = self.struck.get(&source.batch) {
                 entry.add_rulings(rows.trace_strikes(&supplement, &entry, ballots, struck));
             }
             self.store(entry).await?;
@@ -307,30 +254,27 @@ impl<'a> CatchUpPass<'a> {
         tally: &Tally,
         struck: &BTreeSet<String>,
     ) -> Result<Vec<Increment>, StoreError> {
-        let log = &self.counter.stores.ballots;
+        let (log, contest) = (self.log, &self.log_name.clone());
         let late = Addition::Tally(tally.name.clone()).name_entry(source.batch);
-        let mut entries = Vec::from_iter(log.find_entry(&self.log_name, late).await?);
+        let mut entries = Vec::from_iter(log.find_entry(contest, late).await?);
         for number in 0.. {
             let id = CountedRows::name_recount(source.batch, &tally.name, number);
-            match log.find_entry(&self.log_name, id).await? {
+            match log.find_entry(contest, id).await? {
                 Some(recount) => entries.push(recount),
                 None => break,
             }
         }
 
-        let rows = CountedRows::collect(tally, source, |id| {
-            entries.iter().find(|one| one.batch == id)
-        });
+        let find_entry = |id| entries.iter().find(|one| one.batch == id);
+        let rows = CountedRows::collect(tally, source, find_entry);
         let addition = Addition::rows_of(tally);
         let mut increments = addition.confirm_strikes(struck);
         if rows.list_recounts().is_empty() {
             return Ok(increments);
         }
 
-        let logged = log.read_counted(&self.log_name, &[source]).await?;
-        let ballots = group_ballots(self.definition, &logged)
-            .remove(&source.batch)
-            .unwrap_or_default();
+        let logged = log.read_counted(contest, &[source]).await?;
+        let ballots = list_ballots(self.definition, &logged);
         let supplement = Supplement::new(addition, self.definition, earlier);
         for recount in rows.list_recounts() {
             increments.extend(rows.trace_strikes(&supplement, recount, &ballots, struck));
@@ -344,16 +288,11 @@ impl<'a> CatchUpPass<'a> {
         batch: Uuid,
         struck: &BTreeMap<Addition, BTreeSet<String>>,
     ) -> Result<(), StoreError> {
-        let log = &self.counter.stores.ballots;
-        let Some(source) = log.find_entry(&self.log_name, batch).await? else {
+        let (log, contest) = (self.log, &self.log_name.clone());
+        let Some(source) = log.find_entry(contest, batch).await? else {
             return Ok(());
         };
-        let Some(earlier) = self
-            .counter
-            .definitions
-            .read_definition(&self.log_name, source.revision)
-            .await?
-        else {
+        let Some(earlier) = self.read_revision(source.revision).await? else {
             return Ok(());
         };
 
@@ -362,32 +301,38 @@ impl<'a> CatchUpPass<'a> {
             if let Addition::Rows(name, _) = addition
                 && let Some(tally) = self.definition.find_tally(name)
             {
-                increments.extend(
-                    self.trace_recounts(&source, &earlier, tally, struck)
-                        .await?,
-                );
+                let traced = self.trace_recounts(&source, &earlier, tally, struck);
+                increments.extend(traced.await?);
                 continue;
             }
 
             // Without a supplement, the strike's own entry has all effects.
-            let Some(entry) = log
-                .find_entry(&self.log_name, addition.name_entry(batch))
-                .await?
-            else {
+            let Some(entry) = log.find_entry(contest, addition.name_entry(batch)).await? else {
                 if !addition.is_missing_from(&earlier, self.definition) {
                     increments.extend(addition.confirm_strikes(struck));
                 }
                 continue;
             };
 
-            let rows = log.read_counted(&self.log_name, &[&source]).await?;
-            let ballots = group_ballots(self.definition, &rows)
-                .remove(&batch)
-                .unwrap_or_default();
+            let rows = log.read_counted(contest, &[&source]).await?;
+            let ballots = list_ballots(self.definition, &rows);
             let supplement = Supplement::new(addition.clone(), self.definition, &earlier);
             increments.extend(supplement.trace_strikes(batch, &entry, &ballots, struck));
         }
         self.store(source.create_note(increments)).await
+    }
+
+    async fn read_revision(
+        &self,
+        wanted: ContestRevision,
+    ) -> Result<Option<Arc<Definition>>, blobs::Error> {
+        let definitions = &self.counter.definitions;
+        definitions.read_definition(&self.log_name, wanted).await
+    }
+
+    async fn limit_keys(&self, by: &Supplement, entry: &mut LedgerEntry) -> Result<(), StoreError> {
+        let limits = &self.counter.key_limits;
+        limits.limit_keys(by.definition(), entry).await
     }
 
     async fn store(&mut self, entry: LedgerEntry) -> Result<(), StoreError> {
@@ -403,10 +348,8 @@ impl<'a> CatchUpPass<'a> {
 
     async fn flush(&mut self) -> Result<(), StoreError> {
         self.unwritten_increments = 0;
-        self.written += self
-            .counter
-            .count_supplements(std::mem::take(&mut self.unwritten))
-            .await?;
+        let entries = std::mem::take(&mut self.unwritten);
+        self.written += self.counter.count_supplements(entries).await?;
         Ok(())
     }
 }
@@ -417,10 +360,8 @@ fn group_ballots<'r>(
     rows: &'r [LoggedBallot],
 ) -> HashMap<Uuid, Vec<CountedBallot<'r>>> {
     let mut by_batch = HashMap::<Uuid, Vec<_>>::new();
-    for row in rows
-        .iter()
-        .filter(|row| Ruling::of_tenant(&row.tenant).is_none())
-    {
+    let is_ballot = |row: &&LoggedBallot| Ruling::of_tenant(&row.tenant).is_none();
+    for row in rows.iter().filter(is_ballot) {
         let ballot = CountedBallot {
             tenant: &row.tenant,
             id: &row.id,
@@ -429,4 +370,10 @@ fn group_ballots<'r>(
         by_batch.entry(row.batch).or_default().push(ballot);
     }
     by_batch
+}
+
+/// The same for the rows of one batch.
+fn list_ballots<'r>(definition: &Definition, rows: &'r [LoggedBallot]) -> Vec<CountedBallot<'r>> {
+    let mut batches = group_ballots(definition, rows).into_values();
+    batches.next().unwrap_or_default()
 }

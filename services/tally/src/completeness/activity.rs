@@ -30,10 +30,7 @@ impl RoundActivity {
     }
 
     pub(super) fn add_reports(&mut self, reports: &Reports, now: Instant) {
-        let has_process_ended = self
-            .reports
-            .keys()
-            .any(|process| !reports.contains_key(process));
+        let has_process_ended = self.reports.keys().any(|id| !reports.contains_key(id));
         if has_process_ended || now - self.read_at > MAX_READ_GAP {
             self.unknown_until = now;
             self.busy_at.clear();
@@ -57,10 +54,7 @@ impl RoundActivity {
         if now - self.read_at > MAX_READ_GAP {
             return now;
         }
-        self.busy_at
-            .get(round)
-            .copied()
-            .unwrap_or(self.unknown_until)
+        *self.busy_at.get(round).unwrap_or(&self.unknown_until)
     }
 
     pub(super) fn retain_rounds(&mut self, keep: &dyn Fn(&str) -> bool) {

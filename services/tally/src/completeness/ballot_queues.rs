@@ -8,7 +8,7 @@ use messaging::{
     topology::{Delay, QueueSet, ballot_groups, delay_queue_name, suspects_queue_name},
 };
 
-use super::{in_flight::InFlightTracker, unproven::Unproven};
+use super::in_flight::InFlightTracker;
 
 /// Time within which a postponed batch is delivered again: the longest delay, 15 s, and as much again for the broker.
 const MAX_RETURN_TIME: Duration = Duration::from_secs(30);
@@ -40,12 +40,25 @@ impl BallotQueue {
 pub(super) async fn find_ballot_queues(
     bus: &dyn Bus,
     in_flight: &InFlightTracker,
-) -> Result<BallotQueues, Unproven> {
+) -> anyhow::Result<BallotQueues> {
     let depths = try_join_all(ballot_groups().map(|group| bus.group_depths(group))).await?;
-    let depths: Option<Vec<Vec<QueueDepth>>> = depths.into_iter().collect();
-    let Some(depths) = depths else {
-        return find_embedded_queues(bus, in_flight).await;
-    };
+    let mut depths: Vec<Vec<QueueDepth>> = depths.into_iter().flatten().collect();
+
+    // The embedded bus has one queue per group.
+    if depths.is_empty() {
+        let waiting = try_join_all(ballot_groups().map(|group| bus.count_waiting(group))).await?;
+        if waiting.iter().all(|waiting| *waiting == 0) {
+            return Ok(BallotQueues::Empty);
+        }
+
+        // Under load, the queues are hardly ever empty. They deliver in order, so markers work here too. But an earlier
+        // process may have postponed batches, which this one does not report until they are delivered again.
+        let have_returned = have_postponed_batches_returned(bus, in_flight.consuming_time());
+        anyhow::ensure!(have_returned.await?, "batches are postponed");
+        for group in ballot_groups() {
+            depths.push(vec![bus.queue_depth(group.name).await?]);
+        }
+    }
 
     let mut queues = Vec::new();
     for (group, depths) in ballot_groups().zip(depths) {
@@ -60,34 +73,6 @@ pub(super) async fn find_ballot_queues(
     Ok(BallotQueues::MayHaveBatches(queues))
 }
 
-/// Finds the queues of the embedded bus, which has one per group.
-async fn find_embedded_queues(
-    bus: &dyn Bus,
-    in_flight: &InFlightTracker,
-) -> Result<BallotQueues, Unproven> {
-    let waiting = try_join_all(ballot_groups().map(|group| bus.count_waiting(group))).await?;
-    if waiting.iter().all(|waiting| *waiting == 0) {
-        return Ok(BallotQueues::Empty);
-    }
-
-    // Under load, the queues are hardly ever empty. They deliver in order, so markers work here too. But an earlier
-    // process may have postponed batches, which this one does not report until they are delivered again.
-    if !have_postponed_batches_returned(bus, in_flight.consuming_time()).await? {
-        return Err(Unproven::PostponedBatches);
-    }
-
-    let mut queues = Vec::new();
-    for group in ballot_groups() {
-        let depth = bus.queue_depth(group.name).await?;
-        queues.push(BallotQueue {
-            group,
-            index: 0,
-            consumers: depth.consumers,
-        });
-    }
-    Ok(BallotQueues::MayHaveBatches(queues))
-}
-
 /// Returns true if all batches that a process had postponed seem to have been delivered again. `age` is the time
 /// since that process ended. After [`MAX_RETURN_TIME`], the delays have only batches that running processes have
 /// postponed, and report. They may never be empty, because the batches of an unreadable contest are postponed again
@@ -96,28 +81,16 @@ pub(super) async fn have_postponed_batches_returned(
     bus: &dyn Bus,
     age: Duration,
 ) -> Result<bool, BrokerError> {
-    let delays: &[Delay] = if age < MAX_RETURN_TIME {
-        &Delay::SHORT
-    } else {
-        &[]
-    };
-    let mut queues: Vec<String> = Vec::new();
+    let mut queues = Vec::new();
     for group in ballot_groups() {
-        // From the longest delay on, as in `Bus::count_waiting`.
-        queues.extend(
-            delays
-                .iter()
-                .rev()
-                .map(|delay| delay_queue_name(*delay, group.name)),
-        );
+        if age < MAX_RETURN_TIME {
+            // From the longest delay on, as in `Bus::count_waiting`.
+            let delays = Delay::SHORT.into_iter().rev();
+            queues.extend(delays.map(|delay| delay_queue_name(delay, group.name)));
+        }
         queues.push(suspects_queue_name(group.name));
     }
 
-    let depths = queues
-        .into_iter()
-        .map(|queue| async move { bus.queue_depth(&queue).await });
-    Ok(try_join_all(depths)
-        .await?
-        .iter()
-        .all(|depth| depth.ready == 0))
+    let depths = try_join_all(queues.iter().map(|queue| bus.queue_depth(queue))).await?;
+    Ok(depths.iter().all(|depth| depth.ready == 0))
 }

@@ -9,13 +9,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use anyhow::ensure;
 use messaging::Bus;
 use parking_lot::Mutex;
 
-use super::{
-    ballot_queues::{BallotQueue, have_postponed_batches_returned},
-    unproven::Unproven,
-};
+use super::ballot_queues::{BallotQueue, have_postponed_batches_returned};
 
 /// Time for which surplus consumers prevent proof. RabbitMQ notices a lost node after at most 75 s, and version 4.3
 /// takes back its consumers' messages 60 s later. But the queue keeps counting those consumers until the node returns.
@@ -51,15 +49,10 @@ impl SurplusConsumers {
                 continue;
             }
 
-            let surplus = all.entry(name).or_insert(Surplus {
-                excess,
-                since: Instant::now(),
-            });
+            let since = Instant::now();
+            let surplus = all.entry(name).or_insert(Surplus { excess, since });
             if surplus.excess != excess {
-                *surplus = Surplus {
-                    excess,
-                    since: Instant::now(),
-                };
+                *surplus = Surplus { excess, since };
             }
             are_known &= surplus.since.elapsed() >= MAX_SURPLUS_TIME;
         }
@@ -73,19 +66,16 @@ impl SurplusConsumers {
         bus: &dyn Bus,
         queues: &[BallotQueue],
         processes: usize,
-    ) -> Result<(), Unproven> {
+    ) -> anyhow::Result<()> {
         // Without a process, nobody would receive the batches.
-        if processes == 0 || !self.are_all_known(queues, processes) {
-            return Err(Unproven::UnknownConsumers);
-        }
+        let are_known = processes > 0 && self.are_all_known(queues, processes);
+        ensure!(are_known, "the consumers of a queue are not the processes");
 
         // A tolerated consumer may be a process that has lost only the log. It postpones all of its batches, and cannot
         // report them.
-        let has_surplus = queues
-            .iter()
-            .any(|queue| queue.consumers > processes as u64);
-        if has_surplus && !have_postponed_batches_returned(bus, Duration::ZERO).await? {
-            return Err(Unproven::PostponedBatches);
+        if queues.iter().any(|one| one.consumers > processes as u64) {
+            let have_returned = have_postponed_batches_returned(bus, Duration::ZERO);
+            ensure!(have_returned.await?, "batches are postponed");
         }
         Ok(())
     }

@@ -55,13 +55,14 @@ struct TrackedDeliveries {
     signals: ReceivedSignals,
 }
 
+#[derive(Default)]
 struct ContestActivity {
     /// Number of batches in flight, by the first check that found them.
     batches_in_flight: BTreeMap<u64, u32>,
     /// Number of the last check that found the contest busy.
     busy_at_check: u64,
     /// Time of that check.
-    busy_at: Instant,
+    busy_at: Option<Instant>,
     /// Time at which one of its batches last returned to the broker, or ingest could not store its count.
     returned_at: Option<Instant>,
 }
@@ -111,14 +112,11 @@ impl Drop for BatchInFlight {
 
         let mut state = self.tracker.state.lock();
         if let Some(batch) = postponed {
-            let earlier = state
-                .postponed
-                .get(&batch.header.batch)
-                .map(|earlier| earlier.first_check);
-            let first_check = earlier.unwrap_or(self.first_check).min(self.first_check);
+            let earlier = state.postponed.get(&batch.header.batch);
+            let earlier = earlier.map_or(u64::MAX, |earlier| earlier.first_check);
             let postponed = PostponedBatch {
                 contest: self.contest.clone(),
-                first_check,
+                first_check: earlier.min(self.first_check),
                 since: Instant::now(),
             };
             state.postponed.insert(batch.header.batch, postponed);
@@ -164,16 +162,10 @@ impl InFlightTracker {
 
         let mut state = self.state.lock();
         let first_check = state.check + 1;
-        *state
-            .mark_busy(contest)
-            .batches_in_flight
-            .entry(first_check)
-            .or_default() += 1;
-        state
-            .messages
-            .entry(message.id.clone())
-            .or_default()
-            .deliveries += 1;
+        let activity = state.mark_busy(contest);
+        *activity.batches_in_flight.entry(first_check).or_default() += 1;
+        let known = state.messages.entry(message.id.clone()).or_default();
+        known.deliveries += 1;
 
         Some(Box::new(BatchInFlight {
             tracker: self.clone(),
@@ -199,10 +191,8 @@ impl InFlightTracker {
         state.signals.remove_old(now);
         let check = state.update_contests(now);
 
-        let busy_contests = state
-            .contests
-            .iter()
-            .map(|(name, activity)| (name.clone(), activity.busy_at_check));
+        let contests = state.contests.iter();
+        let busy_contests = contests.map(|(name, activity)| (name.clone(), activity.busy_at_check));
         InFlightReport {
             process,
             check,
@@ -218,10 +208,8 @@ impl InFlightTracker {
     pub(super) fn list_postponed(&self) -> BTreeMap<String, Vec<Uuid>> {
         let mut by_contest = BTreeMap::<_, Vec<_>>::new();
         for (id, batch) in &self.state.lock().postponed {
-            by_contest
-                .entry(batch.contest.clone())
-                .or_default()
-                .push(*id);
+            let contest = batch.contest.clone();
+            by_contest.entry(contest).or_default().push(*id);
         }
         by_contest
     }
@@ -237,9 +225,8 @@ impl InFlightTracker {
 
     /// Returns for how long this process has consumed batches; 0 if it does not.
     pub(super) fn consuming_time(&self) -> Duration {
-        self.consuming_since
-            .lock()
-            .map_or(Duration::ZERO, |since| since.elapsed())
+        let since = *self.consuming_since.lock();
+        since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     pub(super) fn set_consuming(&self, is_consuming: bool) {
@@ -250,12 +237,8 @@ impl InFlightTracker {
 impl TrackedDeliveries {
     /// Makes the next check find a contest busy.
     fn mark_busy(&mut self, contest: &str) -> &mut ContestActivity {
-        let next_check = self.check + 1;
-        let activity = self
-            .contests
-            .entry(contest.to_owned())
-            .or_insert_with(|| ContestActivity::new(next_check));
-        activity.mark_busy(next_check);
+        let activity = self.contests.entry(contest.to_owned()).or_default();
+        activity.mark_busy(self.check + 1);
         activity
     }
 
@@ -263,15 +246,10 @@ impl TrackedDeliveries {
     fn find_oldest_checks(&self, now: Instant) -> BTreeMap<String, u64> {
         let mut checks = BTreeMap::new();
         for (name, activity) in &self.contests {
-            let oldest = if activity.has_returned_batch(now) {
-                0
-            } else {
-                activity
-                    .batches_in_flight
-                    .keys()
-                    .next()
-                    .copied()
-                    .unwrap_or(self.check + 1)
+            let oldest = match activity.batches_in_flight.keys().next() {
+                _ if activity.has_returned_batch(now) => 0,
+                Some(check) => *check,
+                None => self.check + 1,
             };
             checks.insert(name.clone(), oldest);
         }
@@ -307,43 +285,25 @@ impl TrackedDeliveries {
         self.postponed
             .retain(|_, batch| now.duration_since(batch.since) < MAX_POSTPONED_TIME);
         for batch in self.postponed.values() {
-            let activity = self
-                .contests
-                .entry(batch.contest.clone())
-                .or_insert_with(|| ContestActivity::new(check));
-            activity.mark_busy(check);
+            let activity = self.contests.entry(batch.contest.clone());
+            activity.or_default().mark_busy(check);
         }
 
-        for activity in self
-            .contests
-            .values_mut()
-            .filter(|activity| activity.is_busy(now))
-        {
-            activity.mark_busy(check);
+        for activity in self.contests.values_mut() {
+            if !activity.batches_in_flight.is_empty() || activity.has_returned_batch(now) {
+                activity.mark_busy(check);
+            }
         }
 
         self.contests
-            .retain(|_, activity| now.duration_since(activity.busy_at) < REPORT_TIME);
+            .retain(|_, activity| activity.busy_at.is_some_and(|at| now - at < REPORT_TIME));
         check
     }
 }
 
 impl ContestActivity {
-    fn new(check: u64) -> Self {
-        Self {
-            batches_in_flight: BTreeMap::new(),
-            busy_at_check: check,
-            busy_at: Instant::now(),
-            returned_at: None,
-        }
-    }
-
     fn mark_busy(&mut self, check: u64) {
-        (self.busy_at_check, self.busy_at) = (check, Instant::now());
-    }
-
-    fn is_busy(&self, now: Instant) -> bool {
-        !self.batches_in_flight.is_empty() || self.has_returned_batch(now)
+        (self.busy_at_check, self.busy_at) = (check, Some(Instant::now()));
     }
 
     fn has_returned_batch(&self, now: Instant) -> bool {

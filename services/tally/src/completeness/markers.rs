@@ -15,19 +15,19 @@ use std::{
     time::{Duration, Instant},
 };
 
+use anyhow::ensure;
 use bytes::Bytes;
 use contests::audit::Signal;
 use futures::future::try_join_all;
 use jiff::Timestamp;
-use messaging::{Bus, Message, Route};
+use messaging::{Message, Route};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::{
     ballot_queues::BallotQueue,
-    processes::{CountingProcesses, READ_PAUSE, Reports, have_same_processes},
+    processes::{CountingProcesses, READ_PAUSE, Reports},
     signals::marker_key,
-    unproven::Unproven,
 };
 
 /// Time after which markers are sent again. Other messages may have taken a process's turn.
@@ -39,45 +39,20 @@ const MAX_UNDELIVERED_TIME: Duration = Duration::from_secs(60);
 const ROUTING_KEY: &str = "markers";
 
 /// Sends markers, and waits until the processes report them.
-pub(super) struct MarkerSender {
-    bus: Arc<dyn Bus>,
-    processes: Arc<CountingProcesses>,
-    markers: Markers,
-}
-
-/// State of the markers sent by this process.
 #[derive(Default)]
-struct Markers {
+pub(super) struct Markers {
     /// Number of the last marker.
     number: AtomicU64,
     /// Markers that no process has reported yet, by queue.
-    undelivered: Mutex<HashMap<String, UndeliveredMarkers>>,
-}
-
-struct UndeliveredMarkers {
-    /// Number of the first one.
-    first: u64,
-    sent: Instant,
+    undelivered: Mutex<HashMap<String, SentMarkers>>,
 }
 
 /// Markers in transit through one queue.
+#[derive(Clone, Copy)]
 struct SentMarkers {
-    queue: BallotQueue,
-    /// Key of these markers in reports.
-    key: String,
-    /// Number of the first marker.
+    /// Number of the first one.
     first: u64,
     sent: Instant,
-    received_by_all: bool,
-}
-
-impl SentMarkers {
-    /// Returns true if every process has received one of the markers.
-    fn have_reached_all(&self, reports: &Reports) -> bool {
-        reports
-            .values()
-            .all(|report| report.markers.get(&self.key) >= Some(&self.first))
-    }
 }
 
 impl Markers {
@@ -85,63 +60,41 @@ impl Markers {
     fn has_delivered_all(&self, sender: Uuid, reports: &Reports) -> bool {
         let mut undelivered = self.undelivered.lock();
         undelivered.retain(|queue, markers| {
-            let key = marker_key(sender, queue);
-            let highest = reports
-                .values()
-                .filter_map(|report| report.markers.get(&key))
-                .max();
-            let is_delivered = highest.is_some_and(|highest| *highest >= markers.first);
+            let is_delivered = list_receipts(reports, sender, queue, *markers).any(|has| has);
             !is_delivered && markers.sent.elapsed() < MAX_UNDELIVERED_TIME
         });
         undelivered.is_empty()
     }
-}
-
-impl MarkerSender {
-    pub(super) fn new(bus: &Arc<dyn Bus>, processes: &Arc<CountingProcesses>) -> Self {
-        Self {
-            bus: bus.clone(),
-            processes: processes.clone(),
-            markers: Markers::default(),
-        }
-    }
 
     /// Proves fact 3: sends markers through all queues until each process has received one from each. Returns reports
     /// that cover everything that the queues had before.
-    pub(super) async fn pass_markers(
+    pub(super) async fn pass_through(
         &self,
+        processes: &CountingProcesses,
         queues: &[BallotQueue],
         before: &Reports,
-    ) -> Result<Reports, Unproven> {
-        if !self
-            .markers
-            .has_delivered_all(self.processes.own_id, before)
-        {
-            return Err(Unproven::StuckMarkers);
-        }
+    ) -> anyhow::Result<Reports> {
+        let sender = processes.own_id;
+        let has_delivered = self.has_delivered_all(sender, before);
+        ensure!(has_delivered, "a queue has not delivered its last markers");
 
-        let mut sent = try_join_all(
-            queues
-                .iter()
-                .map(|queue| self.send_markers(*queue, before.len())),
-        )
-        .await?;
+        let send = |queue| self.send_markers(processes, queue, before.len() as u64);
+        let sent = try_join_all(queues.iter().map(send)).await?;
+        let mut waiting = Vec::from_iter(queues.iter().zip(sent));
         loop {
             tokio::time::sleep(READ_PAUSE).await;
-            let now = self.processes.read_reports().await?;
-            if !have_same_processes(before, &now) {
-                return Err(Unproven::ChangedProcesses);
-            }
-
-            for markers in sent.iter_mut().filter(|markers| !markers.received_by_all) {
-                markers.received_by_all = markers.have_reached_all(&now);
-                if !markers.received_by_all && markers.sent.elapsed() >= RESEND_PAUSE {
-                    markers.sent = self.send_markers(markers.queue, before.len()).await?.sent;
-                }
-            }
-
-            if sent.iter().all(|markers| markers.received_by_all) {
+            let now = processes.read_same_processes(before).await?;
+            waiting.retain(|(queue, markers)| {
+                list_receipts(&now, sender, &queue.signal_name(), *markers).any(|has| !has)
+            });
+            if waiting.is_empty() {
                 return Ok(now);
+            }
+
+            for (queue, markers) in &mut waiting {
+                if markers.sent.elapsed() >= RESEND_PAUSE {
+                    markers.sent = send(queue).await?.sent;
+                }
             }
         }
     }
@@ -149,56 +102,58 @@ impl MarkerSender {
     /// Sends one marker per process through a queue, because it serves its consumers in turn.
     async fn send_markers(
         &self,
-        queue: BallotQueue,
-        processes: usize,
-    ) -> Result<SentMarkers, Unproven> {
-        let markers = &self.markers;
-        let sender = self.processes.own_id;
-        let name = queue.signal_name();
-        let count = processes as u64;
-        let first = markers.number.fetch_add(count, Ordering::Relaxed) + 1;
-
-        let sending = (first..first + count).map(|number| {
-            let signal = Signal::Marker {
-                sender,
-                queue: name.clone(),
-                number,
-            };
-            let id = Uuid::now_v7().to_string();
-            let message = Message::binary(
-                Signal::EVENT_TYPE,
-                id,
-                &signal.to_subject(),
-                Timestamp::now(),
-                Bytes::new(),
-            );
-            let route = Route::Ballots {
-                key: Arc::from(ROUTING_KEY),
-                group: queue.group,
-                index: queue.index,
-            };
-            async move { self.bus.publish(&route, message).await }
-        });
-
-        let key = marker_key(sender, &name);
-        markers
-            .undelivered
-            .lock()
-            .entry(name.clone())
-            .or_insert(UndeliveredMarkers {
-                first,
-                sent: Instant::now(),
-            });
-        try_join_all(sending).await?;
-
-        Ok(SentMarkers {
-            queue,
-            key,
+        processes: &CountingProcesses,
+        queue: &BallotQueue,
+        count: u64,
+    ) -> anyhow::Result<SentMarkers> {
+        let (sender, name) = (processes.own_id, queue.signal_name());
+        let first = self.number.fetch_add(count, Ordering::Relaxed) + 1;
+        let mut markers = SentMarkers {
             first,
             sent: Instant::now(),
-            received_by_all: false,
-        })
+        };
+        let route = Route::Ballots {
+            key: Arc::from(ROUTING_KEY),
+            group: queue.group,
+            index: queue.index,
+        };
+
+        let sending = (first..first + count).map(|number| {
+            let queue = name.clone();
+            let signal = Signal::Marker {
+                sender,
+                queue,
+                number,
+            };
+            let (id, subject, now) = (
+                Uuid::now_v7().to_string(),
+                signal.to_subject(),
+                Timestamp::now(),
+            );
+            let message = Message::binary(Signal::EVENT_TYPE, id, &subject, now, Bytes::new());
+            processes.bus.publish(&route, message)
+        });
+        self.undelivered
+            .lock()
+            .entry(name.clone())
+            .or_insert(markers);
+        try_join_all(sending).await?;
+
+        markers.sent = Instant::now();
+        Ok(markers)
     }
+}
+
+/// Returns for each process whether it has received one of the markers.
+fn list_receipts(
+    reports: &Reports,
+    sender: Uuid,
+    queue: &str,
+    markers: SentMarkers,
+) -> impl Iterator<Item = bool> {
+    let key = marker_key(sender, queue);
+    let reports = reports.values();
+    reports.map(move |report| report.markers.get(&key) >= Some(&markers.first))
 }
 
 #[cfg(test)]

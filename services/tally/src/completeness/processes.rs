@@ -7,18 +7,18 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, HashMap},
     sync::Arc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use ballots::{Coordination, InFlightReport};
 use messaging::Bus;
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use uuid::Uuid;
 
 use super::{
     activity::RoundActivity, ballot_queues::have_postponed_batches_returned,
-    in_flight::InFlightTracker, unproven::Unproven,
+    in_flight::InFlightTracker,
 };
 
 /// Pause between two looks at the reports while waiting for one.
@@ -27,16 +27,8 @@ pub(super) const READ_PAUSE: Duration = Duration::from_millis(25);
 const MAX_SILENCE: Duration = Duration::from_secs(3);
 /// Interval at which the reports are read while nothing else needs them, and no process is silent.
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
-/// Number of increases of `times_caught_up` to wait for. Needed if the embedded bus is empty, because then no
-/// markers are sent.
-///
-/// A process increases the number when its handlers have received everything that was delivered before the previous
-/// increase. The wait needs three increases to cover everything that was delivered before it:
-///
-/// 1. The first may have happened before the wait, and only its report came later.
-/// 2. The second happens during the wait.
-/// 3. The third covers everything that was delivered before the second, and so before the wait.
-const COVERING_CATCH_UPS: u64 = 3;
+/// Number of further checks after which a report is newer than a read. The first may only have been published later.
+const COVERING_CHECKS: u64 = 2;
 
 /// Last report of every counting process, including this one.
 pub(crate) type Reports = BTreeMap<Uuid, InFlightReport>;
@@ -44,8 +36,8 @@ pub(crate) type Reports = BTreeMap<Uuid, InFlightReport>;
 /// The processes that count ballots, including this one. Reads their reports.
 pub(crate) struct CountingProcesses {
     ballots: Arc<dyn Coordination>,
-    bus: Arc<dyn Bus>,
-    in_flight: Arc<InFlightTracker>,
+    pub(super) bus: Arc<dyn Bus>,
+    pub(crate) in_flight: Arc<InFlightTracker>,
     /// Id of this process in reports and markers.
     pub(super) own_id: Uuid,
     others: OtherProcesses,
@@ -90,18 +82,13 @@ impl OtherProcesses {
 
     /// Returns the processes that are gone and for how long this is known, the longest first.
     fn list_gone(&self) -> Vec<(Uuid, Duration)> {
-        let mut last_checks = self.last_checks.lock();
-        let gone = last_checks
-            .iter_mut()
-            .filter(|(_, last)| last.seen.elapsed() >= self.gone_after);
-        let mut gone: Vec<_> = gone
-            .map(|(process, last)| {
-                (
-                    *process,
-                    last.gone_since.get_or_insert_with(Instant::now).elapsed(),
-                )
-            })
-            .collect();
+        let mut gone = Vec::new();
+        for (process, last) in self.last_checks.lock().iter_mut() {
+            if last.seen.elapsed() >= self.gone_after {
+                let since = last.gone_since.get_or_insert_with(Instant::now);
+                gone.push((*process, since.elapsed()));
+            }
+        }
         gone.sort_unstable_by_key(|(_, known_for)| Reverse(*known_for));
         gone
     }
@@ -109,47 +96,35 @@ impl OtherProcesses {
     /// Forgets for how long processes are gone. While the log or the broker does not answer, a silent process may still
     /// run, and postpone batches.
     fn forget_gone(&self) {
-        self.last_checks
-            .lock()
-            .values_mut()
-            .for_each(|last| last.gone_since = None);
+        for last in self.last_checks.lock().values_mut() {
+            last.gone_since = None;
+        }
     }
-}
-
-/// Returns true if the same processes report, with the same subscriptions.
-pub(super) fn have_same_processes(before: &Reports, now: &Reports) -> bool {
-    let is_same = |then: &InFlightReport| {
-        now.get(&then.process)
-            .is_some_and(|report| report.subscriptions == then.subscriptions)
-    };
-    before.len() == now.len() && before.values().all(is_same)
 }
 
 impl CountingProcesses {
     pub(crate) fn new(
         ballots: Arc<dyn Coordination>,
         bus: &Arc<dyn Bus>,
-        in_flight: &Arc<InFlightTracker>,
         gone_after: Duration,
     ) -> Self {
         Self {
             ballots,
             bus: bus.clone(),
-            in_flight: in_flight.clone(),
+            in_flight: Arc::default(),
             own_id: Uuid::now_v7(),
             others: OtherProcesses {
                 gone_after,
                 last_checks: Mutex::default(),
             },
-            activity: Mutex::new(RoundActivity::new(std::time::Instant::now())),
+            activity: Mutex::new(RoundActivity::new(Instant::now())),
         }
     }
 
-    /// Returns a report of this process. Other processes need `times_caught_up` only if their embedded bus is empty.
-    pub(super) fn create_report(&self, times_caught_up: u64) -> InFlightReport {
+    /// Returns a report of this process.
+    pub(super) fn create_report(&self) -> InFlightReport {
         let subscriptions = self.bus.count_subscriptions();
         InFlightReport {
-            times_caught_up,
             subscriptions,
             ..self.in_flight.create_report(self.own_id)
         }
@@ -161,24 +136,27 @@ impl CountingProcesses {
         reports.retain(|report| report.process != self.own_id);
         self.others.update(reports.iter());
         if self.in_flight.is_consuming() {
-            reports.push(self.create_report(0));
+            reports.push(self.create_report());
         }
 
-        let reports = reports
-            .into_iter()
-            .map(|report| (report.process, report))
-            .collect();
-        self.activity
-            .lock()
-            .add_reports(&reports, std::time::Instant::now());
+        let reports = Reports::from_iter(reports.into_iter().map(|one| (one.process, one)));
+        self.activity.lock().add_reports(&reports, Instant::now());
         Ok(reports)
     }
 
+    /// Reads the reports. Fails if a process has started, stopped or subscribed again, so that batches may have moved.
+    pub(super) async fn read_same_processes(&self, before: &Reports) -> anyhow::Result<Reports> {
+        let now = self.read_reports().await?;
+        let identify = |report: &InFlightReport| (report.process, report.subscriptions);
+        let are_same = before.values().map(identify).eq(now.values().map(identify));
+        anyhow::ensure!(are_same, "the processes have changed");
+        Ok(now)
+    }
+
     /// Returns a time since which no process has reported a batch of a round. The reports are some seconds old.
-    pub(crate) fn find_quiet_since(&self, contest: &str) -> std::time::Instant {
-        self.activity
-            .lock()
-            .find_quiet_since(contest, std::time::Instant::now())
+    pub(crate) fn find_quiet_since(&self, contest: &str) -> Instant {
+        let activity = self.activity.lock();
+        activity.find_quiet_since(contest, Instant::now())
     }
 
     /// Frees the memory of the rounds that `keep` does not select.
@@ -188,12 +166,10 @@ impl CountingProcesses {
 
     /// Returns true if a process had not reported for some seconds when the reports were last read.
     pub(crate) fn has_silent_process(&self) -> bool {
-        let read_at = Instant::from_std(self.activity.lock().read_at);
-        self.others
-            .last_checks
-            .lock()
-            .values()
-            .any(|last| read_at - last.seen >= MAX_SILENCE)
+        let read_at = self.activity.lock().read_at;
+        let last_checks = self.others.last_checks.lock();
+        let oldest = last_checks.values().map(|last| last.seen).min();
+        oldest.is_some_and(|seen| read_at - seen >= MAX_SILENCE)
     }
 
     /// Returns true if a process may have had a batch of the contest in flight after it sent its report in `reports`.
@@ -215,30 +191,18 @@ impl CountingProcesses {
 
     /// Waits until each process has sent a report that covers this moment. Fails if a process started or
     /// stopped meanwhile.
-    pub(super) async fn wait_for_reports(&self, before: &Reports) -> Result<Reports, Unproven> {
-        let first = self.read_reports().await?;
-        let covers_this_moment = |report: &InFlightReport| {
-            if report.process == self.own_id {
-                return true;
-            }
-            let then = first.get(&report.process);
-            then.is_some_and(|then| {
-                report.times_caught_up >= then.times_caught_up + COVERING_CATCH_UPS
-            })
+    pub(super) async fn wait_for_reports(&self, before: &Reports) -> anyhow::Result<Reports> {
+        let first = self.read_same_processes(before).await?;
+        let covers_this_moment = |(id, report): (&Uuid, &InFlightReport)| {
+            *id == self.own_id || report.check >= first[id].check + COVERING_CHECKS
         };
 
         let mut now = first.clone();
-        loop {
-            if !have_same_processes(before, &now) {
-                return Err(Unproven::ChangedProcesses);
-            }
-            if now.values().all(covers_this_moment) {
-                return Ok(now);
-            }
-
+        while !now.iter().all(covers_this_moment) {
             sleep(READ_PAUSE).await;
-            now = self.read_reports().await?;
+            now = self.read_same_processes(before).await?;
         }
+        Ok(now)
     }
 
     /// Removes the reports of processes that are gone, once their postponed batches have been delivered again.

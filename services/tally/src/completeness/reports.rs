@@ -5,11 +5,10 @@
 use std::{sync::Arc, time::Duration};
 
 use ballots::{BallotStore, InFlightReport};
-use messaging::Bus;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{in_flight::InFlightTracker, processes::CountingProcesses};
+use super::processes::CountingProcesses;
 
 /// Pause between two reports. Every second one is left out if nobody needs it.
 const REPORT_PAUSE: Duration = Duration::from_millis(500);
@@ -26,22 +25,19 @@ const CLEANUP_PAUSE: Duration = Duration::from_secs(1);
 /// Publishes the reports of this process, and removes those of processes that are gone.
 pub(crate) struct ReportPublisher {
     pub(crate) ballots: Arc<dyn BallotStore>,
-    pub(crate) bus: Arc<dyn Bus>,
-    pub(crate) in_flight: Arc<InFlightTracker>,
     pub(crate) processes: Arc<CountingProcesses>,
 }
 
 impl ReportPublisher {
     /// Sends the first report, before this process receives messages. Returns `false` if it is stopped before that.
     pub(crate) async fn publish_first_report(&self, shutdown: &CancellationToken) -> bool {
-        self.in_flight.set_consuming(true);
-        while let Some(published) = shutdown
-            .run_until_cancelled(
-                self.ballots
-                    .publish_report(&self.processes.create_report(0)),
-            )
-            .await
-        {
+        self.processes.in_flight.set_consuming(true);
+        let publish = async || {
+            self.ballots
+                .publish_report(&self.processes.create_report())
+                .await
+        };
+        while let Some(published) = shutdown.run_until_cancelled(publish()).await {
             let Err(error) = published else { return true };
             tracing::warn!(%error, "could not send this process's first report; trying again");
             sleep(RETRY_PAUSE).await;
@@ -51,8 +47,6 @@ impl ReportPublisher {
 
     /// Sends reports until `finished`, then removes them.
     pub(crate) async fn publish_reports(&self, finished: CancellationToken) {
-        let mut times_caught_up = 0;
-        let mut caught_up = Instant::now();
         let mut cleaned = Instant::now();
         let mut audited = Instant::now();
 
@@ -65,23 +59,17 @@ impl ReportPublisher {
             tokio::select! {
                 () = finished.cancelled() => break,
                 _ = ticks.tick() => {}
-                () = self.in_flight.marker_arrived.notified() => {
+                () = self.processes.in_flight.marker_arrived.notified() => {
                     audited = Instant::now();
                     sleep(MARKER_COLLECT_TIME).await;
                 }
             }
 
-            if self.bus.has_read_until(caught_up) {
-                times_caught_up += 1;
-                caught_up = Instant::now();
-            }
-
-            let report = self.processes.create_report(times_caught_up);
-            if previous
+            let report = self.processes.create_report();
+            let is_known = previous
                 .take()
-                .is_none_or(|previous| has_news(&report, &previous))
-                || audited.elapsed() < AUDIT_TIME
-            {
+                .is_some_and(|last| !has_news(&report, &last));
+            if !is_known || audited.elapsed() < AUDIT_TIME {
                 match self.ballots.publish_report(&report).await {
                     Ok(()) => previous = Some(report),
                     Err(error) => tracing::debug!(%error, "could not report the batches in flight"),
@@ -101,9 +89,9 @@ impl ReportPublisher {
     /// Removes the last report, unless this process knows something that the others must wait for.
     async fn stop_reporting(&self) {
         self.forget_counted_batches().await;
-        self.in_flight.set_consuming(false);
+        self.processes.in_flight.set_consuming(false);
 
-        let postponed = self.in_flight.list_postponed();
+        let postponed = self.processes.in_flight.list_postponed();
         if !postponed.is_empty() {
             // Keeps the last report, so that audits do not settle until the broker has delivered these batches again.
             let contests: Vec<_> = postponed.keys().collect();
@@ -114,7 +102,7 @@ impl ReportPublisher {
             return;
         }
 
-        if self.processes.create_report(0).stale_gates.is_some() {
+        if self.processes.create_report().stale_gates.is_some() {
             // The ingest that has sent the warning relies on it, and may be unable to repeat it.
             tracing::info!("stopping while an ingest cannot read gates; audits settle later");
             return;
@@ -127,10 +115,10 @@ impl ReportPublisher {
 
     /// Stops tracking postponed batches that are now in the ledger.
     async fn forget_counted_batches(&self) {
-        for (contest, batches) in self.in_flight.list_postponed() {
+        for (contest, batches) in self.processes.in_flight.list_postponed() {
             for batch in batches {
                 match self.ballots.find_entry(&contest, batch).await {
-                    Ok(Some(_)) => self.in_flight.forget_postponed(batch),
+                    Ok(Some(_)) => self.processes.in_flight.forget_postponed(batch),
                     // One missing batch keeps its contest busy, so the others do not matter.
                     Ok(None) => break,
                     Err(error) => {
@@ -145,10 +133,8 @@ impl ReportPublisher {
 
 /// Returns true if the process has subscribed again, or a contest has become busy, since the `previous` report.
 fn has_news(report: &InFlightReport, previous: &InFlightReport) -> bool {
-    let mut busy = report
-        .busy_contests
-        .keys()
-        .filter(|contest| report.was_busy(contest, previous.check));
-    report.subscriptions != previous.subscriptions
-        || busy.any(|contest| !previous.was_busy(contest, previous.check))
+    let is_new = |contest: &String| {
+        report.was_busy(contest, previous.check) && !previous.was_busy(contest, previous.check)
+    };
+    report.subscriptions != previous.subscriptions || report.busy_contests.keys().any(is_new)
 }

@@ -60,13 +60,8 @@ impl ReceivedSignals {
             } => {
                 let key = marker_key(sender, &queue);
                 let last = self.markers.get(&key).map_or(0, |last| last.number);
-                self.markers.insert(
-                    key,
-                    ReceivedMarker {
-                        number: number.max(last),
-                        at,
-                    },
-                );
+                let number = number.max(last);
+                self.markers.insert(key, ReceivedMarker { number, at });
             }
             Signal::StaleGates { read_at, .. } => self.stale_gates.push(StaleGates { read_at, at }),
             // The tracker of batches handles it.
@@ -84,10 +79,8 @@ impl ReceivedSignals {
 
     /// Returns the highest marker by key.
     pub(super) fn highest_markers(&self) -> BTreeMap<String, u64> {
-        self.markers
-            .iter()
-            .map(|(key, marker)| (key.clone(), marker.number))
-            .collect()
+        let markers = self.markers.iter();
+        BTreeMap::from_iter(markers.map(|(key, marker)| (key.clone(), marker.number)))
     }
 
     /// Returns the time of the oldest gate data that any ingest has used within [`WARNING_TIME`], because it

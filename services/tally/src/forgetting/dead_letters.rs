@@ -76,11 +76,7 @@ async fn replace_letter(bus: &dyn Bus, letter: &DeadLetter, body: Vec<u8>) -> an
         .expect("the group `votes` always exists");
     let subject = format!("{SUBJECT_PREFIX}{}", header.contest);
     for part in parts {
-        let id = format!(
-            "{}.dead.{}",
-            header.batch,
-            hex::encode(rand::random::<[u8; 4]>())
-        );
+        let id = format!("{}.dead.{:08x}", header.batch, rand::random::<u32>());
         let message = Message::binary(EVENT_TYPE, id, &subject, header.time, part.into());
         bus.publish(&Route::Dead(group, REASON.to_owned()), message)
             .await?;

@@ -4,7 +4,6 @@ use axum::http::StatusCode;
 use bootstrap::{Caller, HttpError};
 use contest_records::Catalog;
 use contests::Round;
-use jiff::Timestamp;
 use task_model::access::Scope;
 
 use super::{explain_missing, find_contest, select_round};
@@ -43,10 +42,8 @@ pub(super) fn find_role(
     } else if organized.tenant == *tenant {
         Some(Role::Owner)
     } else {
-        let mut readers = definition.readers.iter();
-        readers
-            .any(|reader| reader == tenant.as_str())
-            .then_some(Role::Reader)
+        let is_reader = definition.readers.iter().any(|one| one == tenant.as_str());
+        is_reader.then_some(Role::Reader)
     }
 }
 
@@ -54,7 +51,7 @@ pub(super) fn find_role(
 pub(super) async fn find_readable(
     definitions: &DefinitionCache,
     caller: &Caller,
-    name: &String,
+    name: &str,
 ) -> Result<(CurrentContest, Role), HttpError> {
     let contest = find_contest(definitions, name).await?;
     let catalog = definitions.read_owners(&[name]).await?;
@@ -101,6 +98,5 @@ impl Role {
 
 fn hides_standings(contest: &CurrentContest) -> bool {
     let CurrentContest { definition, gate } = contest;
-    let state = gate.state_at(&definition.open, Timestamp::now());
-    definition.hides_standings(state, gate.revealed_from)
+    definition.hides_standings(contest.find_state(), gate.revealed_from)
 }

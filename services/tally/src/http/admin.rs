@@ -11,7 +11,7 @@ use bootstrap::{
 use contests::api::VerifyResult;
 use task_model::access::Scope;
 
-use super::{RoundQuery, find_round, store_unavailable};
+use super::{RoundQuery, find_contest, select_round};
 use crate::{RebuildResult, TallyService};
 
 /// Verify a contest
@@ -35,23 +35,11 @@ pub async fn verify_contest(
     Query(asked): Query<RoundQuery>,
 ) -> Result<Json<VerifyResult>, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
-
+    let contest = select_round(find_contest(&tally.definitions, &name).await?, asked.round)?;
     // Ballots deleted under an earlier revision remain missing.
-    let revisions = tally
-        .0
-        .definitions
-        .read_revisions(&contest.gate.edition.qualify(&name))
-        .await?;
-    let expires = revisions
-        .iter()
-        .any(|revision| revision.retention.is_some());
-    Ok(Json(
-        tally
-            .verify(&contest.log_name(), expires)
-            .await
-            .map_err(store_unavailable)?,
-    ))
+    let revisions = tally.definitions.read_revisions(&contest).await?;
+    let expires = revisions.iter().any(|one| one.retention.is_some());
+    Ok(Json(tally.verify(&contest.log_name(), expires).await?))
 }
 
 /// Rebuild a contest's counters
@@ -75,10 +63,6 @@ pub async fn rebuild_contest(
     Query(asked): Query<RoundQuery>,
 ) -> Result<Json<RebuildResult>, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    let log_name = find_round(&tally.0.definitions, &name, asked.round)
-        .await?
-        .log_name();
-    Ok(Json(
-        tally.rebuild(&log_name).await.map_err(store_unavailable)?,
-    ))
+    let contest = select_round(find_contest(&tally.definitions, &name).await?, asked.round)?;
+    Ok(Json(tally.rebuild(&contest.log_name()).await?))
 }

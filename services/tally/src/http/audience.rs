@@ -3,7 +3,7 @@
 use audience::{Page, Screen, Texts, find_base_url};
 use axum::{
     Router,
-    extract::{Path, State},
+    extract::{MatchedPath, Path, State},
     http::{HeaderMap, Uri},
     routing::get,
 };
@@ -14,7 +14,10 @@ use super::{
     public_contest::{find_public_contest, show_outage},
     receipts::{show_receipt, show_sheet},
 };
-use crate::{TallyService, definitions::CurrentContest};
+use crate::TallyService;
+
+/// Route of the part of a screen that changes.
+const LIVE_ROUTE: &str = "/screen/{contest}/live";
 
 /// Returns the public routes.
 pub fn audience_routes(tally: &TallyService) -> Router {
@@ -22,27 +25,26 @@ pub fn audience_routes(tally: &TallyService) -> Router {
         .route("/voted/{contest}", get(show_sheet))
         .route("/voted/{contest}/{receipt}", get(show_receipt))
         .route("/screen/{contest}", get(show_screen))
-        .route("/screen/{contest}/live", get(show_live_part))
+        .route(LIVE_ROUTE, get(show_screen))
         .with_state(tally.clone())
 }
 
-async fn render_screen(
-    tally: &TallyService,
-    name: &str,
-    (uri, headers): (&Uri, &HeaderMap),
-    render: impl FnOnce(Screen<'_>, &Texts) -> Page,
+async fn show_screen(
+    State(tally): State<TallyService>,
+    Path(name): Path<String>,
+    route: MatchedPath,
+    uri: Uri,
+    headers: HeaderMap,
 ) -> Result<Page, Page> {
-    let texts = Texts::for_request(headers);
-    let CurrentContest { definition, gate } =
-        find_public_contest(&tally.0.definitions, name, texts).await?;
-    let data = tally
-        .read_standings_data(definition.clone(), &gate)
-        .await
-        .map_err(|error| {
-            tracing::debug!(%error, contest = name, "could not read the standings for a screen");
-            show_outage(texts)
-        })?;
+    let texts = Texts::for_request(&headers);
+    let contest = find_public_contest(&tally.definitions, &name, texts).await?;
+    let data = tally.standings.read_standings_data(&contest).await;
+    let data = data.map_err(|error| {
+        tracing::debug!(%error, contest = name, "could not read the standings for a screen");
+        show_outage(texts)
+    })?;
 
+    let (definition, gate) = (&contest.definition, &contest.gate);
     let filter = StandingsFilter {
         tally: Some(&definition.tallies[definition.board].name),
         top: Some(Screen::MAX_ROWS),
@@ -50,38 +52,18 @@ async fn render_screen(
     };
     let now = Timestamp::now();
     let screen = Screen {
-        definition: &definition,
+        definition,
         standings: &data.rank(filter),
         next_change: gate
             .find_planned_change(&definition.open, now)
             .map(|at| at.duration_since(now).unsigned_abs()),
-        base_url: &find_base_url(&tally.find_public_url().unwrap_or_default(), headers, uri),
+        base_url: &find_base_url(&tally.find_public_url().unwrap_or_default(), &headers, &uri),
         live_path: &format!("{}/live", audience::screen_path(&definition.name)),
         is_shared: tally.find_shared_address().is_some(),
     };
-    Ok(render(screen, texts))
-}
-
-async fn show_screen(
-    State(tally): State<TallyService>,
-    Path(name): Path<String>,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Result<Page, Page> {
-    render_screen(&tally, &name, (&uri, &headers), |screen, texts| {
-        screen.render(texts)
-    })
-    .await
-}
-
-async fn show_live_part(
-    State(tally): State<TallyService>,
-    Path(name): Path<String>,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Result<Page, Page> {
-    render_screen(&tally, &name, (&uri, &headers), |screen, texts| {
-        screen.render_live(texts)
-    })
-    .await
+    if route.as_str().ends_with(LIVE_ROUTE) {
+        Ok(screen.render_live(texts))
+    } else {
+        Ok(screen.render(texts))
+    }
 }

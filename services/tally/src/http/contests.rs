@@ -9,8 +9,10 @@ use bootstrap::{
     },
 };
 use contest_records::Catalog;
-use contests::round::strip_round;
-use contests::{Audit, ContestKind, Gate, api::SharedAddress, corrections::Corrections, gate};
+use contests::{
+    Audit, ContestKind, Gate, api::SharedAddress, corrections::Corrections, gate,
+    round::strip_round,
+};
 use futures::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
 use jiff::Timestamp;
 use serde::Serialize;
@@ -22,7 +24,7 @@ use uuid::Uuid;
 use super::{
     RoundQuery,
     access::{find_readable, find_role},
-    select_round, store_unavailable,
+    select_round,
 };
 use crate::{
     TallyService,
@@ -92,18 +94,16 @@ async fn summarize(
     contest: &CurrentContest,
     owners: &Catalog,
 ) -> ContestSummary {
-    let CurrentContest { definition, gate } = contest;
+    let definition = &contest.definition;
+    let organized = owners.by_name.get(&definition.name);
     ContestSummary {
         name: definition.name.clone(),
         title: definition.title.clone(),
         kind: definition.kind,
-        state: gate.state_at(&definition.open, Timestamp::now()),
+        state: contest.find_state(),
         r#final: standings.is_known_final(contest).await,
         revision: definition.revision().to_string(),
-        owner: owners
-            .by_name
-            .get(&definition.name)
-            .map(|contest| contest.tenant.clone()),
+        owner: organized.map(|contest| contest.tenant.clone()),
     }
 }
 
@@ -137,38 +137,22 @@ pub async fn list_contests(
 ) -> Result<Json<Vec<ContestSummary>>, HttpError> {
     caller.require_contest_reader()?;
 
-    let stored_names = tally.0.context.contest_records().list_contests().await?;
-    let catalog = tally.0.definitions.catalog.read_recent().await?;
-    let current = stored_names
-        .iter()
-        .filter(|name| !catalog.is_deleted(name))
-        .map(|name| strip_round(name));
-    let mut names: Vec<String> = current.map(str::to_owned).collect();
-    names.sort();
+    let definitions = &tally.definitions;
+    let mut stored_names = definitions.records.list_contests().await?;
+    let catalog = definitions.catalog.read_recent().await?;
+    stored_names.retain(|name| !catalog.is_deleted(name));
+    let mut names = Vec::from_iter(stored_names.iter().map(|name| strip_round(name)));
+    names.sort_unstable();
 
-    let reads: Vec<_> = names
-        .iter()
-        .map(|name| read_listed(&tally.0.definitions, name))
-        .collect();
-    let found: Vec<_> = stream::iter(reads)
-        .buffered(CONCURRENT_READS)
-        .try_collect()
-        .await?;
-    let owners = tally
-        .0
-        .definitions
-        .read_owners(&Vec::from_iter(&names))
-        .await?;
-    Ok(Json(
-        join_all(
-            found
-                .iter()
-                .flatten()
-                .filter(|contest| find_role(&caller, contest, &owners).is_some())
-                .map(|contest| summarize(&tally.0.standings, contest, &owners)),
-        )
-        .await,
-    ))
+    let reads = Vec::from_iter(names.iter().map(|name| read_listed(definitions, name)));
+    let reads = stream::iter(reads).buffered(CONCURRENT_READS);
+    let found: Vec<_> = reads.try_collect().await?;
+    let owners = definitions.read_owners(&names).await?;
+
+    let found = found.iter().flatten();
+    let readable = found.filter(|contest| find_role(&caller, contest, &owners).is_some());
+    let summaries = readable.map(|contest| summarize(&tally.standings, contest, &owners));
+    Ok(Json(join_all(summaries).await))
 }
 
 /// Show a contest
@@ -193,13 +177,9 @@ pub async fn show_contest(
         .require_scope(Scope::Ballots)
         .or_else(|_| caller.require_contest_reader())?;
 
-    let (contest, _) = find_readable(&tally.0.definitions, &caller, &name).await?;
-    let summary = summarize(
-        &tally.0.standings,
-        &contest,
-        &*tally.0.definitions.read_owners(&[&name]).await?,
-    )
-    .await;
+    let (contest, _) = find_readable(&tally.definitions, &caller, &name).await?;
+    let owners = tally.definitions.read_owners(&[&name]).await?;
+    let summary = summarize(&tally.standings, &contest, &owners).await;
     let CurrentContest { definition, gate } = contest;
 
     Ok(Json(ContestDetails {
@@ -209,7 +189,7 @@ pub async fn show_contest(
         summary,
         next_change: gate.next_change(&definition.open, Timestamp::now()),
         gate,
-        installation: tally.0.context.records.installation_id().await?,
+        installation: tally.context.records.installation_id().await?,
         plain_quotes: definition.has_plain_quotes(),
         definition: RawValue::from_string(definition.canonical_json().to_owned())
             .expect("canonical JSON is JSON"),
@@ -239,7 +219,7 @@ pub async fn audit_contest(
     Query(asked): Query<RoundQuery>,
 ) -> Result<Json<Audit>, HttpError> {
     caller.require_contest_reader()?;
-    let (current, _) = find_readable(&tally.0.definitions, &caller, &name).await?;
+    let (current, _) = find_readable(&tally.definitions, &caller, &name).await?;
     let contest = select_round(current, asked.round)?;
     Ok(Json(read_audit(&tally, &contest).await?))
 }
@@ -249,53 +229,27 @@ pub(super) async fn read_audit(
     tally: &TallyService,
     contest: &CurrentContest,
 ) -> Result<Audit, HttpError> {
-    let mut audit = tally
-        .audit(&contest.log_name())
-        .await
-        .map_err(store_unavailable)?;
-    if let Some(counts) = tally
-        .0
-        .verdicts
-        .read_counts(contest)
-        .await
-        .map_err(store_unavailable)?
-    {
+    let (definition, log_name) = (&contest.definition, contest.log_name());
+    let mut audit = tally.audit(&log_name).await?;
+    if let Some(counts) = tally.verdicts.read_counts(contest).await? {
         // Otherwise a ballot that is replaced or struck already may be among the counted ones.
-        audit.settled &= counts.totals.batches == audit.totals.batches;
-        if contest.definition.voters.corrections {
-            audit
-                .totals
-                .apply_corrections(&Corrections::read(&contest.definition, &counts.counters));
+        let totals = &mut audit.totals;
+        audit.settled &= counts.totals.batches == totals.batches;
+        if definition.voters.corrections {
+            totals.apply_corrections(&Corrections::read(definition, &counts.counters));
         } else {
-            audit
-                .totals
-                .set_aside(counts.totals.struck, counts.totals.rulings);
+            totals.set_aside(counts.totals.struck, counts.totals.rulings);
         }
     }
 
-    let definitions = &tally.0.definitions;
-    let unread = definitions
-        .read_unread(&contest.definition, &contest.gate)
-        .await?;
+    let unread = tally.definitions.read_unread(contest).await?;
     (audit.unread, audit.unread_accepted) = (unread.records, unread.is_accepted);
 
     // Other audits do not depend on the counters.
-    let catch_up = &tally.0.standings.catch_up;
-    if catch_up
-        .may_have_gaps(contest)
-        .await
-        .map_err(store_unavailable)?
-    {
-        let sum = tally
-            .0
-            .counter_cache
-            .read_counts(&contest.log_name())
-            .await
-            .map_err(store_unavailable)?;
-        let coverage = catch_up
-            .check_counts(contest, &sum)
-            .await
-            .map_err(store_unavailable)?;
+    let catch_up = &tally.standings.catch_up;
+    if catch_up.may_have_gaps(contest).await? {
+        let sum = tally.counter_cache.read_counts(&log_name).await?;
+        let coverage = catch_up.check_counts(contest, &sum).await?;
         audit.settled &=
             coverage.is_complete() && sum.counts.totals.batches == audit.totals.batches;
     }

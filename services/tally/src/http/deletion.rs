@@ -23,11 +23,10 @@ use contests::{
     gate::ContestState,
 };
 use document::amounts::format_count;
-use jiff::Timestamp;
 use tokio::time::timeout;
 
-use super::{find_contest, organizers::require_manager, store_unavailable};
-use crate::{TallyService, definitions::CurrentContest};
+use super::find_managed;
+use crate::{StoreError, TallyService, definitions::CurrentContest};
 
 /// Time for which a request waits for work that continues without it. Below the time-outs of proxies.
 const RESPONSE_TIME: Duration = Duration::from_secs(12);
@@ -59,14 +58,8 @@ pub async fn plan_deletion(
     let mut logged = 0;
     for log_name in contest.list_log_names() {
         // From the ledger, because counting a long log takes minutes.
-        let totals = tally
-            .0
-            .stores
-            .ballots
-            .sum_ledger(&log_name)
-            .await
-            .map_err(store_unavailable)?
-            .totals;
+        let sums = tally.stores.ballots.sum_ledger(&log_name).await;
+        let totals = sums.map_err(StoreError::from)?.totals;
         logged += totals.counted + totals.over_limit;
     }
 
@@ -108,26 +101,21 @@ pub async fn delete_contest(
 ) -> Result<(StatusCode, Json<DeletionProgress>), HttpError> {
     caller.require_organizer()?;
 
-    let log = &tally.0.definitions.catalog.log;
+    let log = &tally.definitions.catalog.log;
     let current = log.read().await?.find_edition(&name);
     let edition = command.edition.unwrap_or(current);
     if edition >= current {
         let contest = find_deletable(&tally, &caller, &name).await?;
         let gate = &contest.gate;
         if gate.edition != edition {
-            return Err(HttpError::not_found(format!(
-                "`{name}` has no such edition"
-            )));
+            let detail = format!("`{name}` has no such edition");
+            return Err(HttpError::not_found(detail));
         }
 
         // First, so that no crash leaves a deletion without its line.
         let rounds = format_count(gate.round.list_up_to().count(), "round");
-        tally
-            .0
-            .context
-            .records
-            .add_audit_entry(&caller.describe_change("contest.deleted", &name, &rounds))
-            .await?;
+        let entry = caller.describe_change("contest.deleted", &name, &rounds);
+        tally.context.records.add_audit_entry(&entry).await?;
 
         let before = log.last();
         log.change(|catalog| {
@@ -143,32 +131,26 @@ pub async fn delete_contest(
         contest.log_state(&before, "deleted", "deleted by request", Some(request));
     }
 
-    let _ = timeout(RESPONSE_TIME, tally.0.eraser.wait_until_erased(&name)).await;
+    let _ = timeout(RESPONSE_TIME, tally.eraser.wait_until_erased(&name)).await;
     let erased = !log.last().is_being_erased(&name);
-    Ok((
-        if erased {
-            StatusCode::OK
-        } else {
-            StatusCode::ACCEPTED
-        },
-        Json(DeletionProgress { edition, erased }),
-    ))
+    let status = if erased {
+        StatusCode::OK
+    } else {
+        StatusCode::ACCEPTED
+    };
+    Ok((status, Json(DeletionProgress { edition, erased })))
 }
 
 async fn find_deletable(
     tally: &TallyService,
     caller: &Caller,
-    name: &String,
+    name: &str,
 ) -> Result<CurrentContest, HttpError> {
-    let contest = find_managed(tally, caller, name).await?;
-    let is_organized = tally
-        .0
-        .definitions
-        .read_owners(&[name])
-        .await?
-        .by_name
-        .contains_key(name);
-    if !is_organized && contest.gate.withdrawn.is_none() {
+    caller.require_organizer()?;
+    tally.definitions.forget_current(name);
+    let contest = find_managed(&tally.definitions, caller, name).await?;
+    let owners = tally.definitions.read_owners(&[name]).await?;
+    if !owners.by_name.contains_key(name) && contest.gate.withdrawn.is_none() {
         let detail = format!(
             "`{name}` comes from a file or is a sample, and would return; remove it from the server first"
         );
@@ -177,31 +159,14 @@ async fn find_deletable(
     require_ended(contest)
 }
 
-async fn find_managed(
-    tally: &TallyService,
-    caller: &Caller,
-    name: &String,
-) -> Result<CurrentContest, HttpError> {
-    caller.require_organizer()?;
-    tally.0.definitions.forget_current(name);
-    let contest = find_contest(&tally.0.definitions, name).await?;
-    require_manager(tally, caller, name).await?;
-    Ok(contest)
-}
-
 /// Fails unless the contest takes no more ballots.
 fn require_ended(contest: CurrentContest) -> Result<CurrentContest, HttpError> {
-    let name = &contest.definition.name;
-    match contest
-        .gate
-        .state_at(&contest.definition.open, Timestamp::now())
-    {
-        ContestState::Closed | ContestState::Withdrawn => Ok(contest),
-        state => Err(HttpError::conflict(
-            "contest-not-closed",
-            format!("`{name}` is {}; close it first", state.as_str()),
-        )),
+    if contest.has_ended() {
+        return Ok(contest);
     }
+    let (name, state) = (&contest.definition.name, contest.find_state().as_str());
+    let detail = format!("`{name}` is {state}; close it first");
+    Err(HttpError::conflict("contest-not-closed", detail))
 }
 
 /// Forget a voter
@@ -233,45 +198,34 @@ pub async fn forget_voter(
     Query(NoParameters {}): Query<NoParameters>,
     Body(ForgetCommand { voter }): Body<ForgetCommand>,
 ) -> Result<(StatusCode, Json<Option<ForgottenVoter>>), HttpError> {
-    let contest = require_ended(find_managed(&tally, &caller, &name).await?)?;
+    caller.require_organizer()?;
+    tally.definitions.forget_current(&name);
+    let contest = require_ended(find_managed(&tally.definitions, &caller, &name).await?)?;
 
     let voter = voter.trim().to_owned();
     if !(1..=MAX_VOTER_BYTES).contains(&voter.len()) {
-        return Err(HttpError::bad_request(
-            "invalid-json",
-            format!("`voter`: expected 1 to {MAX_VOTER_BYTES} bytes"),
-        ));
+        let detail = format!("`voter`: expected 1 to {MAX_VOTER_BYTES} bytes");
+        return Err(HttpError::bad_request("invalid-json", detail));
     }
     check_all_counted(&tally, &contest).await?;
 
     let pending = PendingVoter {
         contest: contest.gate.edition.qualify(&name),
         voter,
-        pseudonym: format!(
-            "{FORGOTTEN_PREFIX}{}",
-            hex::encode(rand::random::<[u8; 6]>())
-        ),
+        pseudonym: FORGOTTEN_PREFIX.to_owned() + &hex::encode(rand::random::<[u8; 6]>()),
         actor: caller.actor,
         tenant: caller.tenant.name.clone(),
     };
-    let records = tally.0.context.contest_records();
-    if records
-        .add_pending_voter(&pending)
-        .await?
-        .is_none_or(|stored| stored.voter != pending.voter)
-    {
+    let records = &tally.definitions.records;
+    let stored = records.add_pending_voter(&pending).await?;
+    if stored.is_none_or(|stored| stored.voter != pending.voter) {
         return Err(HttpError::unavailable(
             "the contest is still forgetting another voter; try again in a minute",
         ));
     }
 
-    let forgetter = tally.0.forgetter.clone();
-    match timeout(
-        2 * RESPONSE_TIME,
-        tokio::spawn(async move { forgetter.forget_voter(&pending).await }),
-    )
-    .await
-    {
+    let work = tokio::spawn(async move { tally.forgetter.forget_voter(&pending).await });
+    match timeout(2 * RESPONSE_TIME, work).await {
         Ok(Ok(Ok(Some(forgotten)))) => Ok((StatusCode::OK, Json(Some(forgotten)))),
         Ok(Ok(Err(error))) => {
             tracing::warn!(%error, contest = name, "voter not forgotten; trying again");
@@ -286,29 +240,17 @@ async fn check_all_counted(
     tally: &TallyService,
     contest: &CurrentContest,
 ) -> Result<(), HttpError> {
-    let CurrentContest { definition, gate } = contest;
     let mut is_counted = true;
     for log_name in contest.list_log_names() {
-        let audited = tally
-            .0
-            .auditor
-            .audit_since(&log_name, None)
-            .await
-            .map_err(store_unavailable)?;
+        let audited = tally.auditor.audit(&log_name).await?;
         is_counted &= audited.is_proven && audited.audit.in_flight.at_least == 0;
     }
 
-    let data = tally
-        .read_standings_data(definition.clone(), gate)
-        .await
-        .map_err(store_unavailable)?;
+    let data = tally.standings.read_standings_data(contest).await?;
     if is_counted
         && (data.is_final || data.status.lost > 0 || data.status.state == ContestState::Withdrawn)
     {
         return Ok(());
     }
-    Err(HttpError::conflict(
-        "not-final",
-        "the last ballots are still being counted; try again in a moment",
-    ))
+    Err(HttpError::conflict("not-final", super::STILL_COUNTING))
 }

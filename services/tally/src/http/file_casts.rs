@@ -12,7 +12,7 @@ use contest_records::ContestRecords;
 use contests::{Round, file_casts::FileCast};
 use task_model::access::Scope;
 
-use super::{RoundQuery, access::find_readable, organizers::explain_foreign, select_round};
+use super::{RoundQuery, access::find_readable, explain_foreign, select_round};
 use crate::TallyService;
 
 /// List the files that were cast
@@ -31,11 +31,8 @@ pub async fn list_casts(
     Query(asked): Query<RoundQuery>,
 ) -> Result<Json<Vec<FileCast>>, HttpError> {
     let (records, round) = admit_sender(&tally, &caller, &name, asked.round).await?;
-    Ok(Json(
-        records
-            .list_casts(&name, round, &caller.tenant.name)
-            .await?,
-    ))
+    let casts = records.list_casts(&name, round, &caller.tenant.name);
+    Ok(Json(casts.await?))
 }
 
 /// Record the cast of a file
@@ -68,29 +65,23 @@ pub async fn put_cast(
         return Err(HttpError::bad_request("invalid-json", detail));
     }
 
-    if records
-        .put_cast(&name, round, &caller.tenant.name, &cast)
-        .await?
-    {
-        Ok(StatusCode::NO_CONTENT)
-    } else {
-        let detail = format!(
-            "the next cast does not have the number {}; list the casts again",
-            cast.number
-        );
-        Err(HttpError::conflict("other-cast", detail))
+    let (tenant, number) = (&caller.tenant.name, cast.number);
+    if records.put_cast(&name, round, tenant, &cast).await? {
+        return Ok(StatusCode::NO_CONTENT);
     }
+    let detail = format!("the next cast does not have the number {number}; list the casts again");
+    Err(HttpError::conflict("other-cast", detail))
 }
 
 /// Returns the records and the round of a contest in which the caller may cast ballots.
 async fn admit_sender(
     tally: &TallyService,
     caller: &Caller,
-    name: &String,
+    name: &str,
     round: Option<Round>,
 ) -> Result<(ContestRecords, Round), HttpError> {
     caller.require_scope(Scope::Ballots)?;
-    let definitions = &tally.0.definitions;
+    let definitions = &tally.definitions;
     let (current, _) = find_readable(definitions, caller, name).await?;
 
     let owners = definitions.read_owners(&[name]).await?;

@@ -27,10 +27,10 @@ use contests::{
     strike::{Ruling, StrikeTarget},
 };
 pub use hidden_reads::HiddenReads;
-use query::{HIDDEN_PARAMETER, LogRequest, asks_for_hidden, parse_query};
+use query::{HIDDEN_PARAMETER, asks_for_hidden, parse_query};
 
-use super::{access::find_readable, organizers::require_manager, store_unavailable};
-use crate::{TallyService, definitions::CurrentContest, verdicts::judge_by};
+use super::{access::find_readable, find_managed};
+use crate::{StoreError, TallyService, definitions::CurrentContest, verdicts::judge_by};
 
 /// Show the log of ballots
 ///
@@ -70,42 +70,34 @@ pub async fn list_ballots(
     Query(parameters): Query<Vec<(String, String)>>,
 ) -> Result<Response, HttpError> {
     caller.require_contest_reader()?;
-    let (current, role) = find_readable(&tally.0.definitions, &caller, &name).await?;
+    let (current, role) = find_readable(&tally.definitions, &caller, &name).await?;
 
     let stored = current.definition.clone();
     let has_limit = parameters.iter().any(|(name, _)| name == "limit");
     let with_hidden = asks_for_hidden(&parameters)?;
     let definition = if with_hidden {
-        caller.require_organizer()?;
-        require_manager(&tally, &caller, &name).await?;
-        Cow::Owned(stored.show_hidden().ok_or_else(|| {
-            HttpError::invalid_parameter(
-                HIDDEN_PARAMETER,
-                "this vote is secret, so nobody gets its hidden fields",
-            )
-        })?)
+        find_managed(&tally.definitions, &caller, &name).await?;
+        let detail = "this vote is secret, so nobody gets its hidden fields";
+        let shown = stored.show_hidden();
+        Cow::Owned(shown.ok_or_else(|| HttpError::invalid_parameter(HIDDEN_PARAMETER, detail))?)
     } else {
         Cow::Borrowed(&*stored)
     };
 
-    let LogRequest {
-        query,
-        round,
-        verdict,
-    } = parse_query(&definition, parameters)?;
-    let contest = role.select_ballots(current, round)?;
+    let request = parse_query(&definition, parameters)?;
+    let contest = role.select_ballots(current, request.round)?;
     if with_hidden {
-        let hidden_reads = &tally.0.hidden_reads;
-        hidden_reads
-            .record(&tally.0.context.records, &caller, &contest, &query)
+        let (reads, records) = (&tally.hidden_reads, &tally.context.records);
+        reads
+            .record(records, &caller, &contest, &request.query)
             .await?;
     }
 
     let search = LogSearch {
         tally,
         contest,
-        query,
-        verdict,
+        query: request.query,
+        verdict: request.verdict,
     };
     if definition.is_secret() {
         return secret::list_anonymously(search, has_limit).await;
@@ -124,22 +116,12 @@ struct LogSearch {
 impl LogSearch {
     /// Reads the page at the query's cursor. `definition` decides what is hidden.
     async fn read_page(&self, definition: &Definition) -> Result<LogPage, HttpError> {
-        let Self {
-            tally,
-            contest,
-            query,
-            ..
-        } = self;
-        let page = tally
-            .0
-            .stores
-            .ballots
-            .query_log(&contest.log_name(), query)
-            .await;
+        let (log, contest, query) = (&self.tally.stores.ballots, &self.contest, &self.query);
+        let page = log.query_log(&contest.log_name(), query).await;
         let page = page.map_err(|error| explain_search_failure(&definition.name, &error))?;
 
-        let counts = tally.0.verdicts.read_counts(contest).await;
-        let counts = counts.map_err(store_unavailable)?.unwrap_or_default();
+        let counts = self.tally.verdicts.read_counts(contest).await?;
+        let counts = counts.unwrap_or_default();
         let judge = judge_by(definition, &counts);
 
         let mut ballots = Vec::new();
@@ -156,22 +138,18 @@ impl LogSearch {
                 ballots.push(show_ballot(definition, row, verdict));
             }
         }
-        Ok(LogPage {
-            ballots,
-            next: page.next,
-        })
+        let next = page.next;
+        Ok(LogPage { ballots, next })
     }
 }
 
 pub(super) fn explain_search_failure(contest: &str, error: &ballots::Error) -> HttpError {
     if error.is_invalid_cursor() {
-        return HttpError::invalid_parameter(
-            "cursor",
-            "expected the value of `next` from the previous page",
-        );
+        let detail = "expected the value of `next` from the previous page";
+        return HttpError::invalid_parameter("cursor", detail);
     }
     if error.is_migrating() {
-        return store_unavailable(error.clone());
+        return StoreError::from(error.clone()).into();
     }
     if error.is_busy() {
         return HttpError::unavailable(
@@ -193,10 +171,8 @@ fn show_ballot(
 ) -> BallotRow {
     // Rows keep the fields of their own revision. A field that the contest no longer has may have been hidden, so it is
     // not shown.
-    let visible = row
-        .values
-        .into_iter()
-        .filter(|(name, _)| definition.shows_field(name));
+    let values = row.values.into_iter();
+    let visible = values.filter(|(name, _)| definition.shows_field(name));
     let (removed, visible): (Vec<_>, Vec<_>) = visible.partition(|(name, value)| {
         let field = definition.field_position(name).map(|position| &definition.fields[position]);
         matches!((field, value), (Some(field), FieldValue::Text(text)) if field.is_typed() && field.is_removed(text))
@@ -212,11 +188,10 @@ fn show_ballot(
         let value = match value {
             FieldValue::Missing => serde_json::Value::Null,
             FieldValue::Text(text) => normalized(&text).into(),
-            FieldValue::Integer(units) => definition
-                .field_position(&name)
-                .map_or(units.into(), |field| {
-                    definition.fields[field].to_json(units)
-                }),
+            FieldValue::Integer(units) => match definition.field_position(&name) {
+                Some(field) => definition.fields[field].to_json(units),
+                None => units.into(),
+            },
         };
         (name, value)
     });

@@ -1,6 +1,6 @@
 //! `GET /contests/{contest}/jury`, `PUT /contests/{contest}/reveal` and `PUT /contests/{contest}/loss`.
 
-use axum::{Json, extract::State, http::StatusCode};
+use axum::{Json, extract::State};
 use bootstrap::{
     Caller, HttpError,
     http::{
@@ -21,8 +21,8 @@ use document::amounts::{format_count, format_phrase};
 use jiff::Timestamp;
 
 use super::{
-    RoundQuery, access::find_readable, contests::read_audit, find_contest, select_round,
-    store_unavailable,
+    RoundQuery, STILL_COUNTING, access::find_readable, contests::read_audit, find_managed,
+    select_round,
 };
 use crate::{StoreError, TallyService, definitions::CurrentContest};
 
@@ -41,25 +41,14 @@ pub async fn show_jury(
     Query(asked): Query<RoundQuery>,
 ) -> Result<Json<Jury>, HttpError> {
     caller.require_contest_reader()?;
-    let (current, role) = find_readable(&tally.0.definitions, &caller, &name).await?;
+    let (current, role) = find_readable(&tally.definitions, &caller, &name).await?;
     let contest = role.select_ballots(current, asked.round)?;
 
-    let counts = tally
-        .0
-        .counter_cache
-        .read_counts(&contest.log_name())
-        .await
-        .map_err(store_unavailable)?
-        .counts;
-    let jury = Jury::review(
-        &contest.definition,
-        &Corrections::read(&contest.definition, &counts.counters),
-    );
-    jury.map(Json).ok_or_else(|| {
-        HttpError::not_found(format!(
-            "`{name}` has no jury, because it lacks `voters.jury`"
-        ))
-    })
+    let sum = tally.counter_cache.read_counts(&contest.log_name()).await?;
+    let corrections = Corrections::read(&contest.definition, &sum.counts.counters);
+    let jury = Jury::review(&contest.definition, &corrections).map(Json);
+    let detail = || format!("`{name}` has no jury, because it lacks `voters.jury`");
+    jury.ok_or_else(|| HttpError::not_found(detail()))
 }
 
 /// Reveal a place
@@ -89,28 +78,19 @@ pub async fn put_reveal(
     Query(NoParameters {}): Query<NoParameters>,
     Body(command): Body<RevealCommand>,
 ) -> Result<Json<Reveal>, HttpError> {
-    caller.require_organizer()?;
-    let definitions = &tally.0.definitions;
-    let contest = find_contest(definitions, &name).await?;
-    let records = tally.0.definitions.records.in_edition(contest.gate.edition);
-    require_manager(&tally, &caller, &name).await?;
+    let definitions = &tally.definitions;
+    let mut contest = find_managed(definitions, &caller, &name).await?;
+    let records = definitions.records.in_edition(contest.gate.edition);
     if command.place == Some(0) {
-        return Err(HttpError::invalid_parameter(
-            "place",
-            "expected a place from 1",
-        ));
+        let detail = "expected a place from 1";
+        return Err(HttpError::invalid_parameter("place", detail));
     }
 
     // Not from the cache, because another process may have taken the last step.
     let NumberedGate { number, gate } = records.read_revealed_gate(&contest.definition).await?;
-    let gate = Gate {
-        withdrawn: contest.gate.withdrawn,
-        ..gate
-    };
-    let mut data = tally
-        .read_standings_data(contest.definition, &gate)
-        .await
-        .map_err(store_unavailable)?;
+    let withdrawn = contest.gate.withdrawn;
+    contest.gate = Gate { withdrawn, ..gate };
+    let mut data = tally.standings.read_standings_data(&contest).await?;
 
     let filter = StandingsFilter {
         top: Some(1),
@@ -122,32 +102,25 @@ pub async fn put_reveal(
         } else {
             "lacks `audience.reveal`"
         };
-        return Err(HttpError::conflict(
-            "no-reveal",
-            format!("nothing can be revealed, because `{name}` {reason}"),
-        ));
+        let detail = format!("nothing can be revealed, because `{name}` {reason}");
+        return Err(HttpError::conflict("no-reveal", detail));
     };
     if before.shown_from.is_none() && !data.is_final {
         let detail = match data.status.lost {
             lost if lost > 0 && !data.status.loss_accepted => {
-                format!(
-                    "{} lost; accept the loss first",
-                    format_phrase(lost, "ballot is", "ballots are")
-                )
+                format!("{}; accept the loss first", describe_loss(lost))
             }
             _ if !data.rank(filter).cut.is_empty() => {
                 "a ranking lacks rows; raise `max_keys`, or accept the loss first".to_owned()
             }
-            _ => "the last ballots are still being counted; try again in a moment".to_owned(),
+            _ => STILL_COUNTING.to_owned(),
         };
         return Err(HttpError::conflict("not-final", detail));
     }
 
     // A click that arrives late hides nothing again, and a place below the last one is the last one.
-    let shows_more = command
-        .place
-        .zip(before.shown_from)
-        .is_none_or(|(new, old)| new < old);
+    let places = command.place.zip(before.shown_from);
+    let shows_more = places.is_none_or(|(new, old)| new < old);
     let next = match before.next {
         Some(next) if shows_more => next,
         _ => return Ok(Json(before)),
@@ -158,13 +131,9 @@ pub async fn put_reveal(
     definitions.forget_current(&name);
 
     if before.shown_from.is_none() {
+        let (records, detail) = (&tally.context.records, format!("round {}", gate.round));
         caller
-            .record_change(
-                &tally.0.context.records,
-                "contest.revealed",
-                &name,
-                &format!("round {}", gate.round),
-            )
+            .record_change(records, "contest.revealed", &name, &detail)
             .await;
     }
 
@@ -200,11 +169,9 @@ pub async fn put_loss(
     Query(asked): Query<RoundQuery>,
     Body(command): Body<LossCommand>,
 ) -> Result<Json<Audit>, HttpError> {
-    caller.require_organizer()?;
-
     // Continues if the client stops waiting, because it reads all ids of the round.
     let accepted = tokio::spawn(accept_loss(tally, caller, name, asked, command)).await;
-    accepted.map_err(|error| store_unavailable(StoreError::from(error)))?
+    accepted.map_err(StoreError::from)?
 }
 
 async fn accept_loss(
@@ -214,30 +181,24 @@ async fn accept_loss(
     asked: RoundQuery,
     LossCommand { lost, cut }: LossCommand,
 ) -> Result<Json<Audit>, HttpError> {
-    let current = find_contest(&tally.0.definitions, &name).await?;
-    require_manager(&tally, &caller, &name).await?;
+    let current = find_managed(&tally.definitions, &caller, &name).await?;
     let contest = select_round(current, asked.round)?;
     if lost == 0 && cut.is_empty() {
-        return Err(HttpError::invalid_parameter(
-            "lost",
-            "expected the number of lost ballots, from 1",
-        ));
+        let detail = "expected the number of lost ballots, from 1";
+        return Err(HttpError::invalid_parameter("lost", detail));
     }
 
     let mut audit = read_audit(&tally, &contest).await?;
     let missing = audit.lost + audit.unread;
     if missing != lost {
-        let detail = format!(
-            "{} lost, not {lost}",
-            format_phrase(missing, "ballot is", "ballots are")
-        );
+        let detail = format!("{}, not {lost}", describe_loss(missing));
         return Err(HttpError::conflict("other-loss", detail));
     }
     accept_cuts(&tally, &caller, &contest, &cut).await?;
 
     if audit.lost > 0 {
-        let resolved = tally.resolve_lost(&contest.log_name()).await;
-        resolved.map_err(store_unavailable)?;
+        let (counter, log_name) = (&tally.batch_counter, contest.log_name());
+        counter.resolve_lost(&log_name, &tally.auditor).await?;
         audit.lost = audit.lost.min(read_audit(&tally, &contest).await?.lost);
     }
     if !audit.needs_decision() {
@@ -245,11 +206,8 @@ async fn accept_loss(
     }
 
     let gate = &contest.gate;
-    let records = tally.0.definitions.records.in_edition(gate.edition);
-    let mut detail = format!(
-        "round {}: {} of {} ballots",
-        gate.round, audit.lost, audit.accepted
-    );
+    let records = tally.definitions.records.in_edition(gate.edition);
+    let mut detail = format!("{} of {} ballots", audit.lost, audit.accepted);
     if audit.lost > 0 {
         records.accept_loss(&contest.log_name(), audit.lost).await?;
     }
@@ -259,18 +217,11 @@ async fn accept_loss(
             records: audit.unread,
         };
         records.accept_unread(&name, gate.round, count).await?;
-        tally.0.definitions.forget_changes(&name, gate.edition);
+        tally.definitions.forget_changes(&name, gate.edition);
         detail += &format!(", and {}", format_count(audit.unread, "unread record"));
     }
 
-    caller
-        .record_change(
-            &tally.0.context.records,
-            "contest.loss_accepted",
-            &name,
-            &detail,
-        )
-        .await;
+    record_loss(&tally, &caller, &contest, &detail).await;
 
     Ok(Json(read_audit(&tally, &contest).await?))
 }
@@ -287,34 +238,22 @@ async fn accept_cuts(
     }
 
     let accept = |name: &String, cut: Cut<'_>| tallies.contains(name).then(|| cut.accept())?;
-    let noted = tally.0.standings.catch_up.note_cuts(contest, accept).await;
-    if noted.map_err(store_unavailable)? {
-        let detail = format!(
-            "round {}: rows of {}",
-            contest.gate.round,
-            tallies.join(", ")
-        );
-        let (records, name) = (&tally.0.context.records, &contest.definition.name);
-        caller
-            .record_change(records, "contest.loss_accepted", name, &detail)
-            .await;
+    if tally.standings.catch_up.note_cuts(contest, accept).await? {
+        let detail = format!("rows of {}", tallies.join(", "));
+        record_loss(tally, caller, contest, &detail).await;
     }
     Ok(())
 }
 
-pub(super) async fn require_manager(
-    tally: &TallyService,
-    caller: &Caller,
-    name: &String,
-) -> Result<(), HttpError> {
-    let owners = tally.0.definitions.read_owners(&[name]).await?;
-    if caller.may_manage(owners.by_name.get(name).map(|contest| &contest.tenant)) {
-        return Ok(());
-    }
-    Err(explain_foreign(name))
+/// Notes in the audit log who has accepted a loss.
+async fn record_loss(tally: &TallyService, caller: &Caller, contest: &CurrentContest, lost: &str) {
+    let (records, name) = (&tally.context.records, &contest.definition.name);
+    let detail = format!("round {}: {lost}", contest.gate.round);
+    caller
+        .record_change(records, "contest.loss_accepted", name, &detail)
+        .await;
 }
 
-pub(super) fn explain_foreign(name: &str) -> HttpError {
-    let detail = format!("the contest `{name}` does not belong to your tenant");
-    HttpError::new(StatusCode::FORBIDDEN, "foreign-contest", detail)
+fn describe_loss(ballots: u64) -> String {
+    format_phrase(ballots, "ballot is", "ballots are") + " lost"
 }

@@ -18,26 +18,18 @@ pub async fn hide_orphans(
     request: Request,
     next: Next,
 ) -> Result<Response, HttpError> {
-    let catalog = &tally.0.definitions.catalog;
-    let name = parameters
-        .iter()
-        .flatten()
-        .find(|(key, _)| *key == "contest")
-        .map(|(_, name)| name);
-    let Some(name) = name else {
+    let catalog = &tally.definitions.catalog;
+    let mut parameters = parameters.iter().flatten();
+    let Some((_, name)) = parameters.find(|(key, _)| *key == "contest") else {
         return Ok(next.run(request).await);
     };
-
     if !catalog.log.read_once().await?.is_orphaned(name) {
         return Ok(next.run(request).await);
     }
 
     let (mut parts, body) = request.into_parts();
-    if !Caller::from_request_parts(&mut parts, &())
-        .await?
-        .scopes
-        .contains(&Scope::Admin)
-    {
+    let caller = Caller::from_request_parts(&mut parts, &()).await?;
+    if !caller.scopes.contains(&Scope::Admin) {
         return Err(explain_missing(name));
     }
     Ok(next.run(Request::from_parts(parts, body)).await)

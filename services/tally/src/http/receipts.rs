@@ -8,6 +8,7 @@ use axum::{
     extract::{Path, Query, State, rejection::QueryRejection},
     http::{HeaderMap, StatusCode},
 };
+use ballots::LoggedBallot;
 use contests::{
     FieldValue, Round,
     corrections::{Corrections, LogVerdict},
@@ -30,16 +31,9 @@ pub struct ReceiptQuery {
     scores: u16,
 }
 
-fn find_state(contest: &CurrentContest) -> ContestState {
-    contest
-        .gate
-        .state_at(&contest.definition.open, Timestamp::now())
-}
-
 fn find_planned_change(contest: &CurrentContest) -> Option<Timestamp> {
-    contest
-        .gate
-        .find_planned_change(&contest.definition.open, Timestamp::now())
+    let period = &contest.definition.open;
+    contest.gate.find_planned_change(period, Timestamp::now())
 }
 
 /// Says whether the ballots of a form count. For those of a sheet, shows the sheet once they do.
@@ -50,7 +44,7 @@ pub async fn show_receipt(
     headers: HeaderMap,
 ) -> Result<Page, Page> {
     let texts = Texts::for_request(&headers);
-    let contest = find_public_contest(&tally.0.definitions, &name, texts).await?;
+    let contest = find_public_contest(&tally.definitions, &name, texts).await?;
 
     let query = query.ok().filter(|query| query.scores <= MAX_SCORES);
     let Some((receipt, Query(ReceiptQuery { round, scores }))) =
@@ -66,58 +60,40 @@ pub async fn show_receipt(
     let definition = &contest.definition;
 
     let show = |outcome, values: &[FieldValue<'_>]| {
-        show_outcome(texts, definition, find_state(&contest), outcome, values)
+        show_outcome(texts, definition, contest.find_state(), outcome, values)
     };
-    if round != contest.gate.round {
-        // This process learns of a later round within a second.
-        return Ok(show(
-            if round < contest.gate.round {
-                Outcome::Cleared
-            } else {
-                Outcome::Undecided(link)
-            },
-            &[],
-        ));
+    if round < contest.gate.round {
+        return Ok(show(Outcome::Cleared, &[]));
+    }
+    // This process learns of a later round within a second.
+    if round > contest.gate.round {
+        return Ok(show(Outcome::Undecided(link), &[]));
     }
 
     // During an outage of a store, the ballot waits in its queue, and the store's client logs the outage.
     if !definition.voters.corrections {
-        let found = tally
-            .0
-            .stores
-            .ballots
-            .find_decided(&contest.log_name(), &receipt.ballot_id())
-            .await;
-        return Ok(match found.ok().flatten() {
-            Some(row) if row.counted => match tally.0.verdicts.is_struck(&contest, &row).await {
+        let found = find_decided(&tally, &contest, &receipt.ballot_id()).await;
+        return Ok(match found {
+            Some(row) if row.counted => match tally.verdicts.is_struck(&contest, &row).await {
                 Ok(true) => show(Outcome::Struck, &[]),
                 Ok(false) => show(Outcome::Counted, &order_values(definition, &row)),
                 Err(_) => show(Outcome::Undecided(link), &[]),
             },
             Some(row) if !row.is_late => show(Outcome::AlreadyVoted, &[]),
             // If the contest is open again, the ballot may have been sent again.
-            Some(_) if find_state(&contest) == ContestState::Closed => show(Outcome::Late, &[]),
+            Some(_) if contest.find_state() == ContestState::Closed => show(Outcome::Late, &[]),
             _ => show(Outcome::Undecided(link), &[]),
         });
     }
 
-    let counts = tally
-        .0
-        .counter_cache
-        .read_counts(&contest.log_name())
-        .await
-        .unwrap_or_default()
-        .counts;
+    let read = tally.counter_cache.read_counts(&contest.log_name()).await;
+    let counts = read.unwrap_or_default().counts;
     let corrections = Corrections::read(definition, &counts.counters);
     let ids = link.list_ids();
-    let verdicts: Option<Vec<LogVerdict>> = ids
-        .iter()
-        .map(|id| corrections.find_verdict("", id))
-        .collect();
-    let lacks_seat = corrections
-        .unseated
-        .iter()
-        .any(|version| ids.iter().any(|id| version.id == ("", id.as_str())));
+    let verdicts = ids.iter().map(|id| corrections.find_verdict("", id));
+    let verdicts: Option<Vec<LogVerdict>> = verdicts.collect();
+    let mut unseated = corrections.unseated.iter();
+    let lacks_seat = unseated.any(|version| ids.iter().any(|id| version.id == ("", id.as_str())));
 
     Ok(match verdicts {
         None if is_late(&tally, &contest, &ids).await => show(Outcome::Late, &[]),
@@ -125,7 +101,7 @@ pub async fn show_receipt(
         Some(verdicts) if verdicts.contains(&LogVerdict::OverLimit) && !lacks_seat => {
             show(Outcome::Full, &[])
         }
-        Some(_) if scores > 0 && find_state(&contest) == ContestState::Open => {
+        Some(_) if scores > 0 && contest.find_state() == ContestState::Open => {
             render_sheet(&contest, &corrections, Some(Notice::Saved), &headers)
         }
         Some(_) if lacks_seat => show(Outcome::NoSeat, &[]),
@@ -133,10 +109,8 @@ pub async fn show_receipt(
         Some(verdicts) if verdicts.contains(&LogVerdict::Replaced) => show(Outcome::Replaced, &[]),
         Some(_) => {
             let id = receipt.ballot_id();
-            let own = corrections
-                .current
-                .iter()
-                .find(|version| version.id == ("", id.as_str()));
+            let mut current = corrections.current.iter();
+            let own = current.find(|version| version.id == ("", id.as_str()));
             show(Outcome::Counted, own.map_or(&[], |version| &version.values))
         }
     })
@@ -144,16 +118,16 @@ pub async fn show_receipt(
 
 /// Returns true if the first ballot of a form is late. The counters do not know such ballots.
 async fn is_late(tally: &TallyService, contest: &CurrentContest, ids: &[String]) -> bool {
-    let (ContestState::Closed, Some(id)) = (find_state(contest), ids.first()) else {
+    let (ContestState::Closed, Some(id)) = (contest.find_state(), ids.first()) else {
         return false;
     };
-    let found = tally
-        .0
-        .stores
-        .ballots
-        .find_decided(&contest.log_name(), id)
-        .await;
-    found.is_ok_and(|row| row.is_some_and(|row| row.is_late))
+    let found = find_decided(tally, contest, id).await;
+    found.is_some_and(|row| row.is_late)
+}
+
+async fn find_decided(tally: &TallyService, of: &CurrentContest, id: &str) -> Option<LoggedBallot> {
+    let log = &tally.stores.ballots;
+    log.find_decided(&of.log_name(), id).await.ok()?
 }
 
 /// Shows the sheet that the cookie names.
@@ -163,29 +137,22 @@ pub async fn show_sheet(
     headers: HeaderMap,
 ) -> Result<Page, Page> {
     let texts = Texts::for_request(&headers);
-    let contest = find_public_contest(&tally.0.definitions, &name, texts).await?;
+    let contest = find_public_contest(&tally.definitions, &name, texts).await?;
 
-    if !has_sheet(&contest.definition) {
+    let (definition, state) = (&contest.definition, contest.find_state());
+    if !has_sheet(definition) {
         return Err(show_message(texts, StatusCode::NOT_FOUND));
     }
-    if find_state(&contest) != ContestState::Open {
-        return Ok(show_state(
-            texts,
-            &contest.definition,
-            find_state(&contest),
-            find_planned_change(&contest),
-        ));
+    if state != ContestState::Open {
+        let next_change = find_planned_change(&contest);
+        return Ok(show_state(texts, definition, state, next_change));
     }
 
-    let read = tally.0.counter_cache.read_counts(&contest.log_name()).await;
+    let read = tally.counter_cache.read_counts(&contest.log_name()).await;
     let notice = read.is_err().then_some(Notice::SheetUnavailable);
     let counts = read.unwrap_or_default().counts;
-    Ok(render_sheet(
-        &contest,
-        &Corrections::read(&contest.definition, &counts.counters),
-        notice,
-        &headers,
-    ))
+    let corrections = Corrections::read(definition, &counts.counters);
+    Ok(render_sheet(&contest, &corrections, notice, &headers))
 }
 
 fn render_sheet(
@@ -205,25 +172,14 @@ fn render_sheet(
         Some(Notice::JudgeStruck)
     } else if corrections.lacks_seat(&voter) {
         Some(Notice::NoSeat)
-    } else if corrections
-        .struck
-        .iter()
-        .any(|version| version.voter == voter)
-    {
+    } else if corrections.struck.iter().any(|one| one.voter == voter) {
         Some(Notice::ScoreStruck)
     } else {
         notice
     };
 
-    let answers = Sheet::fill_in(
-        definition,
-        texts,
-        corrections
-            .current
-            .iter()
-            .chain(&corrections.unseated)
-            .filter(|version| version.voter == voter),
-    );
+    let versions = corrections.current.iter().chain(&corrections.unseated);
+    let answers = Sheet::fill_in(definition, texts, versions.filter(|one| one.voter == voter));
     let closes = find_planned_change(contest);
     Sheet {
         definition,

@@ -34,11 +34,10 @@ use stream::stream_standings;
 
 use super::{
     access::{Role, find_readable},
-    explain_missing, find_contest, store_unavailable,
+    explain_missing, find_contest,
 };
 use crate::{
     TallyService,
-    definitions::{CurrentContest, DefinitionCache},
     history::Histories,
     standings::{StandingsData, StandingsReader, StandingsSource},
 };
@@ -94,23 +93,19 @@ pub async fn show_standings(
     caller.require_contest_reader()?;
     part.check_limits()?;
 
-    let (current, role) = find_readable(&tally.0.definitions, &caller, &name).await?;
+    let (current, role) = find_readable(&tally.definitions, &caller, &name).await?;
     let request = StandingsRequest {
         contest: name,
         edition: current.gate.edition,
         role,
         part,
     };
-    let body = tally.0.standings_cache.encode_standings(&request).await?;
+    let body = tally.standings_cache.encode_standings(&request).await?;
 
     if accepts(&headers, "text/event-stream") {
         let token = headers.get(header::AUTHORIZATION).cloned();
-        return Ok(stream_standings(
-            tally.0.shared_streams.clone(),
-            request,
-            body,
-            token,
-        ));
+        let streams = tally.shared_streams.clone();
+        return Ok(stream_standings(streams, request, body, token));
     }
 
     let tag = format!("\"{}\"", body.tag);
@@ -140,7 +135,6 @@ pub struct EncodedStandings {
 
 /// Cached standings, so that each change is encoded once for all callers.
 pub struct StandingsCache {
-    definitions: Arc<DefinitionCache>,
     reader: Arc<StandingsReader>,
     histories: Arc<Histories>,
     by_request: Mutex<HashMap<StandingsRequest, CachedStandings>>,
@@ -154,13 +148,8 @@ struct CachedStandings {
 }
 
 impl StandingsCache {
-    pub(crate) fn new(
-        definitions: &Arc<DefinitionCache>,
-        reader: &Arc<StandingsReader>,
-        histories: &Arc<Histories>,
-    ) -> Self {
+    pub(crate) fn new(reader: &Arc<StandingsReader>, histories: &Arc<Histories>) -> Self {
         Self {
-            definitions: definitions.clone(),
             reader: reader.clone(),
             histories: histories.clone(),
             by_request: Mutex::default(),
@@ -169,9 +158,8 @@ impl StandingsCache {
 
     /// Frees the memory of the standings whose rounds `keep` does not select.
     pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
-        self.by_request
-            .lock()
-            .retain(|_, cached| keep(&cached.source.log_name));
+        let mut all = self.by_request.lock();
+        all.retain(|_, cached| keep(&cached.source.log_name));
     }
 
     async fn encode_standings(
@@ -179,25 +167,19 @@ impl StandingsCache {
         request: &StandingsRequest,
     ) -> Result<Arc<EncodedStandings>, HttpError> {
         let StandingsRequest { contest, part, .. } = request;
-        let current = find_contest(&self.definitions, contest).await?;
+        let current = find_contest(&self.reader.definitions, contest).await?;
         if current.gate.edition != request.edition {
             return Err(explain_missing(contest));
         }
-        let (CurrentContest { definition, gate }, is_concealed) =
-            request.role.select_round(current, part.round)?;
-        let filter = part.to_filter(&definition)?;
+        let (round, is_concealed) = request.role.select_round(current, part.round)?;
+        let filter = part.to_filter(&round.definition)?;
 
-        let mut data = self
-            .reader
-            .read_standings_data(definition.clone(), &gate)
-            .await
-            .map_err(store_unavailable)?;
-        data.history = if part.history && !is_concealed {
-            self.histories
-                .find_history(&gate.name_log(contest), &definition)
-        } else {
-            None
-        };
+        let mut data = self.reader.read_standings_data(&round).await?;
+        if part.history && !is_concealed {
+            data.history = self
+                .histories
+                .find_history(&data.log_name, &round.definition);
+        }
 
         let cache = &self.by_request;
         if let Some(cached) = cache.lock().get(request)
@@ -215,14 +197,12 @@ impl StandingsCache {
         if cache.len() >= MAX_CACHED_STANDINGS || bytes + body.json.len() > MAX_CACHED_BYTES {
             cache.clear();
         }
-        cache.insert(
-            request.clone(),
-            CachedStandings {
-                source: data.identify(),
-                is_concealed,
-                body: body.clone(),
-            },
-        );
+        let cached = CachedStandings {
+            source: data.identify(),
+            is_concealed,
+            body: body.clone(),
+        };
+        cache.insert(request.clone(), cached);
         Ok(body)
     }
 }
@@ -238,18 +218,10 @@ impl EncodedStandings {
         if is_concealed {
             standings = standings.conceal();
         }
-        if filter.around.is_some()
-            && !standings.tallies.is_empty()
-            && standings
-                .tallies
-                .values()
-                .all(|ranking| ranking.found.is_none())
-        {
-            return Err(HttpError::new(
-                StatusCode::NOT_FOUND,
-                "no-row",
-                "the tally has no row with this key",
-            ));
+        let is_found = standings.tallies.values().any(|one| one.found.is_some());
+        if filter.around.is_some() && !standings.tallies.is_empty() && !is_found {
+            let detail = "the tally has no row with this key";
+            return Err(HttpError::new(StatusCode::NOT_FOUND, "no-row", detail));
         }
 
         let warning = standings.format_warnings();

@@ -15,9 +15,7 @@ use contests::{
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::{
-    find_contest, log::explain_search_failure, organizers::require_manager, store_unavailable,
-};
+use super::{find_managed, log::explain_search_failure};
 use crate::{
     TallyService,
     verdicts::{judge_by, search_log, select_target},
@@ -54,9 +52,7 @@ pub async fn show_strike_state(
     Path(name): Path<String>,
     Query(StrikeQuery { voter, ballot }): Query<StrikeQuery>,
 ) -> Result<Json<StrikeState>, HttpError> {
-    caller.require_organizer()?;
-    let contest = find_contest(&tally.0.definitions, &name).await?;
-    require_manager(&tally, &caller, &name).await?;
+    let contest = find_managed(&tally.definitions, &caller, &name).await?;
 
     let command = StrikeCommand {
         voter,
@@ -70,24 +66,12 @@ pub async fn show_strike_state(
         Ruling::read_entry(command.tenant(), &named).expect("it is the tenant of a ruling");
 
     let mut rows = Vec::new();
-    let log_name = contest.log_name();
-    let search = search_log(
-        &*tally.0.stores.ballots,
-        &log_name,
-        select_target(target),
-        MAX_STRUCK_BALLOTS,
-        &mut rows,
-    );
-    search
-        .await
-        .map_err(|error| explain_search_failure(&name, &error))?;
-    let counts = tally
-        .0
-        .verdicts
-        .read_counts(&contest)
-        .await
-        .map_err(store_unavailable)?
-        .unwrap_or_default();
+    let (log, log_name) = (&*tally.stores.ballots, contest.log_name());
+    let query = select_target(target);
+    let searched = search_log(log, &log_name, query, MAX_STRUCK_BALLOTS, &mut rows).await;
+    searched.map_err(|error| explain_search_failure(&name, &error))?;
+    let counts = tally.verdicts.read_counts(&contest).await?;
+    let counts = counts.unwrap_or_default();
 
     let mut state = StrikeState::default();
     for verdict in rows.iter().map(judge_by(&contest.definition, &counts)) {

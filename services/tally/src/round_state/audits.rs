@@ -24,3 +24,9 @@ pub(crate) struct ContestAudits {
     /// Earliest time of the next audit for standings.
     pub(crate) next_due: Mutex<Option<Instant>>,
 }
+
+impl ContestAudits {
+    pub(crate) fn find_latest(&self) -> Option<Arc<TimedAudit>> {
+        self.latest.borrow().clone()
+    }
+}

@@ -1,15 +1,14 @@
 //! A ballot log whose calls a test can refuse or block, or let panic.
 
-use std::{collections::HashMap, ops::RangeInclusive, sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use ballots::{
-    BallotCounts, BallotLog, BallotStore, Coordination, Error, InFlightReport, IncomingBatch,
-    KeyDigest, KeyRegistry, Ledger, LedgerContest, LedgerSums, LogPage, LogQuery, StoredEntry,
-    UnfinishedBatch,
+    BallotCounts, BallotLog, BallotStore, Coordination, EntryRange, Error, InFlightReport,
+    IncomingBatch, KeyDigest, KeyRegistry, Ledger, LedgerContest, LedgerSums, LogPage, LogQuery,
+    StoredEntry, UnfinishedBatch,
 };
 use contests::{BallotVerdict, EntryNumbers, LedgerEntry, seal::Seal};
-use futures::stream::BoxStream;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -161,21 +160,12 @@ impl Ledger for FlakyLog {
         self.inner.write_entries(entries).await
     }
 
-    fn stream_entries<'a>(
-        &'a self,
+    async fn read_entries(
+        &self,
         contest: &str,
-        after: Option<Uuid>,
-    ) -> BoxStream<'a, Result<LedgerEntry, Error>> {
-        self.inner.stream_entries(contest, after)
-    }
-
-    fn stream_numbered<'a>(
-        &'a self,
-        contest: &str,
-        producer: Uuid,
-        numbers: RangeInclusive<u64>,
-    ) -> BoxStream<'a, Result<LedgerEntry, Error>> {
-        self.inner.stream_numbered(contest, producer, numbers)
+        range: &EntryRange,
+    ) -> Result<Vec<LedgerEntry>, Error> {
+        self.inner.read_entries(contest, range).await
     }
 
     async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<LedgerEntry>, Error> {

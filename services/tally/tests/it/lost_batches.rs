@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ballots::LogQuery;
-use contests::LedgerEntry;
+use contests::{Batch, LedgerEntry};
 use futures::future::join_all;
 use serde_json::{Value, json};
 
@@ -102,6 +102,9 @@ async fn lost_ballots_count_when_they_are_sent_again_and_not_twice_if_their_batc
     join_all([(); 2].map(|()| count(harness, loss.batch.clone()))).await;
     count(harness, loss.batch.clone()).await;
     assert_eq!(harness.count_votes("x").await, 301);
+    let mut lateness = list_lateness(harness, &ids[299]).await;
+    lateness.sort_unstable();
+    assert_eq!(lateness, [false, true]);
     harness.expect_agreement().await;
 
     let audit = testkit::until("an audit", LONG, || {
@@ -134,6 +137,38 @@ async fn a_batch_that_was_being_counted_while_its_ids_were_freed_gets_no_entry()
 
     count(harness, create_batch(harness, &loss.ids)).await;
     assert_eq!(harness.count_votes("x").await, 301);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
+async fn a_returning_batch_counts_although_a_slow_copy_has_claimed_its_ids_and_places_again() {
+    let Some(loss) = lose_batch(Kind::Real).await else {
+        return;
+    };
+    let harness = &loss.served.harness;
+    let body = Batch::renew_id(&loss.batch.body).expect("a header").into();
+    let renewed = tally::DeliveredBatch {
+        body,
+        ..loss.batch.clone()
+    };
+
+    let (counter, slow) = (harness.new_counter(), [loss.batch.clone()]);
+    let logged = testkit::until("an answer", LONG, || counter.log_ballots(&slow)).await;
+    assert_eq!(
+        logged
+            .expect("success")
+            .remove(0)
+            .expect("an entry")
+            .counted,
+        300
+    );
+    count(harness, renewed).await;
+    assert_eq!(harness.count_votes("x").await, 301);
+
+    count(harness, loss.batch.clone()).await;
+    count(harness, create_batch(harness, &loss.ids)).await;
+    assert_eq!(harness.count_votes("x").await, 301);
+    harness.expect_agreement().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -217,7 +217,6 @@ async fn batches_of_other_processes_keep_a_contest_from_settling() {
     let name = harness.contest.name.clone();
     let report_of = |number: u64, last: Option<u64>| InFlightReport {
         process: Uuid::from_u128(99),
-        times_caught_up: number,
         check: number,
         busy_contests: last
             .map(|last| BTreeMap::from([(name.clone(), last)]))

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use rusqlite::{Connection, Transaction, params};
 
-use super::{EmbeddedBallots, find_contest, ledger::to_limit};
+use super::EmbeddedBallots;
 use crate::{
     Error,
     key::VoterName,
@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Maximum number of voters whose places are deleted per transaction, because other writers wait meanwhile.
-const MAX_DELETED_VOTERS: usize = 1_000;
+const MAX_DELETED_VOTERS: u16 = 1_000;
 /// Label of the metrics for deleting places.
 const DELETE_OPERATION: &str = "expire_places";
 
@@ -40,30 +40,22 @@ pub(super) fn register_earlier_periods(tx: &Transaction<'_>) -> rusqlite::Result
     // Period 0 never ends.
     let sql = "INSERT INTO claim_period (contest, period, expires)
                SELECT DISTINCT contest, period, ?1 + ?1 / period + ?2 FROM claim WHERE period > 0";
-    tx.execute(
-        sql,
-        params![Timestamp::now().as_millisecond(), KEPT_AFTER_PERIOD_MS],
-    )
-    .map(drop)
+    let now = Timestamp::now().as_millisecond();
+    tx.execute(sql, [now, KEPT_AFTER_PERIOD_MS]).map(drop)
 }
 
 /// Claims the voter's next place; returns `false` if none is left.
 pub(super) fn claim_place(
     tx: &Transaction<'_>,
     contest: i64,
-    limit: Option<VoterLimit>,
-    voter: Option<&VoterName>,
+    limit: VoterLimit,
+    voter: &VoterName,
 ) -> rusqlite::Result<bool> {
-    let (Some(limit), Some(voter)) = (limit, voter) else {
-        return Ok(true);
-    };
     let select = "SELECT count(*), coalesce(max(place) + 1, 0) FROM claim
                   WHERE contest = ?1 AND voter = ?2 AND period = ?3";
     let mut select = tx.prepare_cached(select)?;
     let mut count_places = |name: &str| -> rusqlite::Result<(i64, i64)> {
-        select.query_row(params![contest, name, limit.period], |row| {
-            Ok((row.get(0)?, row.get(1)?))
-        })
+        select.query_row(params![contest, name, limit.period], |row| row.try_into())
     };
     // Not always equal to `taken`, because a ballot with an unusual spelling may find more places than later ones do.
     let (mut taken, next) = count_places(&voter.name)?;
@@ -78,99 +70,69 @@ pub(super) fn claim_place(
     Ok(true)
 }
 
-/// A voter with places in a period.
-#[derive(Debug, Clone, Default)]
-struct VoterPeriod {
-    voter: String,
-    period: i64,
-}
-
 /// Deletes the places of a contest's expired periods. No index lists places by period, so finding them takes long in a
 /// large contest. Other writers wait only for the deletions.
 pub(super) async fn delete_expired_places(
     store: &EmbeddedBallots,
-    contest: &str,
+    name: &str,
 ) -> Result<(), Error> {
-    let name = contest.to_owned();
     let now = Timestamp::now().as_millisecond();
-    let find = move |db: &Connection| find_contest_with_expired_periods(db, &name, now);
-    let Some(contest) = store.scan(DELETE_OPERATION, find).await? else {
+    let sql = "SELECT 1 FROM claim_period WHERE contest = ?1 AND expires <= ?2";
+    let find = move |db: &Connection, contest| {
+        let has_expired = db.prepare_cached(sql)?.exists([contest, now])?;
+        Ok(has_expired.then_some(contest))
+    };
+    let Some(contest) = store.scan(DELETE_OPERATION, name, find).await? else {
         return Ok(());
     };
-    let mut last = VoterPeriod::default();
+
+    let mut after = VoterPeriod::default();
     loop {
-        let after = last;
-        let list = move |db: &Connection| list_expired_places(db, contest, now, &after);
-        let expired = store.scan(DELETE_OPERATION, list).await?;
-        let Some(newest) = expired.last() else { break };
-        last = newest.clone();
-        store
-            .write(DELETE_OPERATION, move |tx| {
-                delete_places(tx, contest, &expired)
-            })
-            .await?;
+        let list = move |db: &Connection, contest| list_expired_places(db, contest, now, after);
+        let expired = store.scan(DELETE_OPERATION, name, list).await?;
+        let Some(last) = expired.last() else { break };
+        after = last.clone();
+        let delete = store.write(DELETE_OPERATION, move |tx| {
+            delete_places(tx, contest, expired)
+        });
+        delete.await?;
     }
+
     // Last, so that the next call continues after an interruption.
-    let delete = "DELETE FROM claim_period WHERE contest = ?1 AND expires <= ?2";
-    store
-        .write(DELETE_OPERATION, move |tx| {
-            tx.execute(delete, [contest, now]).map(drop)
-        })
-        .await
+    let sql = "DELETE FROM claim_period WHERE contest = ?1 AND expires <= ?2";
+    let delete = store.write(DELETE_OPERATION, move |tx| tx.execute(sql, [contest, now]));
+    delete.await.map(drop)
 }
 
-/// Returns the number of a contest, if the database has it and one of its periods has expired.
-fn find_contest_with_expired_periods(
-    db: &Connection,
-    contest: &str,
-    now: i64,
-) -> rusqlite::Result<Option<i64>> {
-    let Some(contest) = find_contest(db, contest)? else {
-        return Ok(None);
-    };
-    let sql = "SELECT 1 FROM claim_period WHERE contest = ?1 AND expires <= ?2";
-    let has_expired = db.prepare_cached(sql)?.exists([contest, now])?;
-    Ok(has_expired.then_some(contest))
-}
+/// Name of a voter, and a period in which the voter has places.
+type VoterPeriod = (String, i64);
 
-/// Lists the next voters after `after` with places in expired periods.
+/// Lists the next voters after this one with places in expired periods.
 fn list_expired_places(
     db: &Connection,
     contest: i64,
     now: i64,
-    after: &VoterPeriod,
+    (voter, period): VoterPeriod,
 ) -> rusqlite::Result<Vec<VoterPeriod>> {
-    let sql = "SELECT DISTINCT voter, period FROM claim WHERE contest = ?1 AND (voter, period) > (?2, ?3)
-                 AND period IN (SELECT period FROM claim_period WHERE contest = ?1 AND expires <= ?4)
-               ORDER BY voter, period LIMIT ?5";
-    let parameters = params![
-        contest,
-        after.voter,
-        after.period,
-        now,
-        to_limit(MAX_DELETED_VOTERS)
-    ];
+    let sql =
+        "SELECT DISTINCT voter, period FROM claim WHERE contest = ?1 AND (voter, period) > (?2, ?3)
+        AND period IN (SELECT period FROM claim_period WHERE contest = ?1 AND expires <= ?4)
+        ORDER BY voter, period LIMIT ?5";
+    let parameters = (contest, voter, period, now, MAX_DELETED_VOTERS);
     let mut select = db.prepare_cached(sql)?;
-    let rows = select.query_map(parameters, |row| {
-        Ok(VoterPeriod {
-            voter: row.get(0)?,
-            period: row.get(1)?,
-        })
-    })?;
-    rows.collect()
+    let rows = select.query(parameters)?;
+    rows.mapped(|row| row.try_into()).collect()
 }
 
 fn delete_places(
     tx: &Transaction<'_>,
     contest: i64,
-    expired: &[VoterPeriod],
+    expired: Vec<VoterPeriod>,
 ) -> rusqlite::Result<()> {
-    ::embedded::note_erasure(tx)?;
-    let mut delete =
-        tx.prepare_cached("DELETE FROM claim WHERE contest = ?1 AND voter = ?2 AND period = ?3")?;
-    expired.iter().try_for_each(|of| {
-        delete
-            .execute(params![contest, of.voter, of.period])
-            .map(drop)
-    })
+    let sql = "DELETE FROM claim WHERE contest = ?1 AND voter = ?2 AND period = ?3";
+    let mut delete = tx.prepare_cached(sql)?;
+    for (voter, period) in expired {
+        delete.execute((contest, voter, period))?;
+    }
+    ::embedded::note_erasure(tx)
 }

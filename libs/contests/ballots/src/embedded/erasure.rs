@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use contests::{LedgerEntry, forgetting::Forgetting};
-use rusqlite::{Connection, Transaction, params};
+use contests::forgetting::Forgetting;
+use rusqlite::{Connection, Transaction};
 
 use super::{EmbeddedBallots, find_contest, ids::edit_buckets, log::read_batch};
 use crate::{
@@ -30,9 +30,8 @@ pub(super) async fn delete_round(
     let began = Instant::now();
     loop {
         let contest = contest.to_owned();
-        let is_deleted = store
-            .write(OPERATION, move |tx| delete_part(tx, &contest))
-            .await?;
+        let delete = store.write(OPERATION, move |tx| delete_part(tx, &contest));
+        let is_deleted = delete.await?;
         if is_deleted || began.elapsed() >= time {
             return Ok(is_deleted);
         }
@@ -53,12 +52,8 @@ fn delete_part(tx: &Transaction<'_>, contest: &str) -> rusqlite::Result<bool> {
             return Ok(false);
         }
     }
-    for table in ["claim_period", "tally_key"] {
-        tx.execute(
-            &format!("DELETE FROM {table} WHERE contest = ?1"),
-            [contest],
-        )?;
-    }
+    tx.execute("DELETE FROM claim_period WHERE contest = ?1", [contest])?;
+    tx.execute("DELETE FROM tally_key WHERE contest = ?1", [contest])?;
     tx.execute("DELETE FROM contest WHERE number = ?1", [contest])?;
     Ok(true)
 }
@@ -68,33 +63,24 @@ pub(super) async fn forget_voter(
     contest: &str,
     voter: &Forgetting,
 ) -> Result<u64, Error> {
-    let name = contest.to_owned();
     let wanted = voter.clone();
+    let find = move |db: &Connection, contest| find_batches(db, contest, &wanted);
     let mut forgotten = 0;
-    for number in store
-        .scan(OPERATION, move |db| find_batches(db, &name, &wanted))
-        .await?
-    {
+    for number in store.scan(OPERATION, contest, find).await? {
         let voter = voter.clone();
-        forgotten += store
-            .write(OPERATION, move |tx| rewrite_batch(tx, number, &voter))
-            .await?;
+        let rewrite = store.write(OPERATION, move |tx| rewrite_batch(tx, number, &voter));
+        forgotten += rewrite.await?;
     }
-    let name = contest.to_owned();
-    let voter = voter.clone();
-    store
-        .write(OPERATION, move |tx| delete_places(tx, &name, &voter))
-        .await?;
-    Ok(forgotten)
+
+    let (name, voter) = (contest.to_owned(), voter.clone());
+    let delete = store.write(OPERATION, move |tx| delete_places(tx, &name, &voter));
+    delete.await.map(|()| forgotten)
 }
 
 /// Returns the numbers of the logged batches that name the voter.
-fn find_batches(db: &Connection, contest: &str, voter: &Forgetting) -> rusqlite::Result<Vec<i64>> {
-    let Some(contest) = find_contest(db, contest)? else {
-        return Ok(vec![]);
-    };
-    let mut select =
-        db.prepare_cached("SELECT body, verdicts, number FROM log WHERE contest = ?1")?;
+fn find_batches(db: &Connection, contest: i64, voter: &Forgetting) -> rusqlite::Result<Vec<i64>> {
+    let sql = "SELECT body, verdicts, number FROM log WHERE contest = ?1";
+    let mut select = db.prepare_cached(sql)?;
     let mut rows = select.query([contest])?;
     let mut numbers = Vec::new();
     while let Some(row) = rows.next()? {
@@ -119,10 +105,8 @@ fn rewrite_batch(tx: &Transaction<'_>, number: i64, voter: &Forgetting) -> rusql
 
     let named = group_ids([(&batch, &select_named(&batch, &verdicts, voter)[..])]);
     let cleared = edit_buckets(tx, row.get(2)?, IdEdit::ClearDigest, named)?;
-    tx.execute(
-        "UPDATE log SET body = ?2 WHERE number = ?1",
-        params![number, voter.rewrite_batch(&batch)],
-    )?;
+    let body = voter.rewrite_batch(&batch);
+    tx.execute("UPDATE log SET body = ?2 WHERE number = ?1", (number, body))?;
     ::embedded::note_erasure(tx)?;
     Ok(cleared.iter().map(BucketRequest::count_done).sum())
 }
@@ -131,24 +115,9 @@ fn delete_places(tx: &Transaction<'_>, contest: &str, voter: &Forgetting) -> rus
     let Some(contest) = find_contest(tx, contest)? else {
         return Ok(());
     };
-    ::embedded::note_erasure(tx)?;
     let mut delete = tx.prepare_cached("DELETE FROM claim WHERE contest = ?1 AND voter = ?2")?;
-    voter
-        .pseudonyms
-        .keys()
-        .try_for_each(|name| delete.execute(params![contest, name]).map(drop))
-}
-
-pub(super) async fn replace_increments(
-    store: &EmbeddedBallots,
-    entry: &LedgerEntry,
-) -> Result<(), Error> {
-    let batch = entry.batch;
-    let body = serde_json::to_vec(entry).expect("an entry has string keys only");
-    let sql = "UPDATE entry SET body = ?2 WHERE batch = ?1";
-    store
-        .write(OPERATION, move |tx| {
-            tx.execute(sql, params![batch.as_bytes(), body]).map(drop)
-        })
-        .await
+    for name in voter.pseudonyms.keys() {
+        delete.execute((contest, name))?;
+    }
+    ::embedded::note_erasure(tx)
 }

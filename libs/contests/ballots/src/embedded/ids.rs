@@ -5,26 +5,16 @@ use std::sync::LazyLock;
 use rusqlite::{Connection, OptionalExtension as _, Transaction, params};
 use uuid::Uuid;
 
-use crate::{
-    Error,
-    ids::{BucketRequest, IdEdit, IdSearch},
-};
+use super::to_sql_error;
+use crate::ids::{BucketRequest, IdEdit, IdSearch};
 
 /// Number of buckets per insert. Several rows per statement take two thirds of the time of single ones.
 const ROWS_PER_INSERT: usize = 16;
 static INSERT_GROUP: LazyLock<String> = LazyLock::new(|| {
-    let rows = Vec::from_iter(
-        (0..ROWS_PER_INSERT).map(|row| format!("(?1, ?{}, ?{})", 2 + 2 * row, 3 + 2 * row)),
-    );
-    format!(
-        "INSERT OR IGNORE INTO id_bucket (contest, key, ids) VALUES {}",
-        rows.join(", ")
-    )
+    let rows = (0..ROWS_PER_INSERT).map(|row| format!("(?1, ?{}, ?{})", 2 + 2 * row, 3 + 2 * row));
+    let rows = Vec::from_iter(rows).join(", ");
+    format!("INSERT OR IGNORE INTO id_bucket (contest, key, ids) VALUES {rows}")
 });
-
-fn to_sql_error(error: Error) -> rusqlite::Error {
-    rusqlite::Error::ToSqlConversionFailure(Box::new(error))
-}
 
 /// Edits buckets of one contest. Returns the requests with their outcomes, and those for ids beyond a full bucket.
 pub(super) fn edit_buckets(
@@ -34,10 +24,8 @@ pub(super) fn edit_buckets(
     mut requests: Vec<BucketRequest>,
 ) -> rusqlite::Result<Vec<BucketRequest>> {
     for group in requests.chunks_mut(ROWS_PER_INSERT) {
-        if edit == IdEdit::Claim
-            && group.len() == ROWS_PER_INSERT
-            && insert_group(tx, contest, group)?
-        {
+        let may_be_new = edit == IdEdit::Claim && group.len() == ROWS_PER_INSERT;
+        if may_be_new && insert_group(tx, contest, group)? {
             continue;
         }
         for request in group {
@@ -102,11 +90,8 @@ pub(super) fn find_batches(db: &Connection, contest: i64, id: &str) -> rusqlite:
     for name in &search.names {
         let mut rows = select.query(params![contest, name])?;
         while let Some(row) = rows.next()? {
-            batches.extend(
-                search
-                    .find_batch(row.get_ref(0)?.as_blob()?)
-                    .map_err(to_sql_error)?,
-            );
+            let found = search.find_batch(row.get_ref(0)?.as_blob()?);
+            batches.extend(found.map_err(to_sql_error)?);
         }
     }
     Ok(batches)

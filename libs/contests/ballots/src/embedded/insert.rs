@@ -9,13 +9,18 @@ use super::{
     claims::{claim_place, register_period},
     find_or_add_contest,
     ids::edit_buckets,
-    ledger::to_limit,
 };
 use crate::{
     IncomingBatch,
-    ids::{BucketRequest, IdEdit, group_ids, list_first_verdicts},
+    ids::{BucketRequest, IdEdit, count_verdicts, group_ids, list_first_verdicts},
     key::VoterName,
     voter_limit::VoterLimit,
+};
+
+/// The position of a verdict is its stored code.
+const VERDICTS: [BallotVerdict; 6] = {
+    use BallotVerdict::{Conflicting, Counted, Dead, Duplicate, Late, OverLimit};
+    [Counted, Duplicate, Conflicting, OverLimit, Dead, Late]
 };
 
 /// A batch that is ready to be written.
@@ -40,12 +45,8 @@ impl PreparedBatch {
 
         let mut voters = Vec::new();
         if limit.is_some() {
-            voters.extend(
-                batch
-                    .ballots
-                    .iter()
-                    .map(|ballot| ballot.find_limited_voter().map(VoterName::new)),
-            );
+            let names = batch.ballots.iter().map(|one| one.find_limited_voter());
+            voters.extend(names.map(|name| name.map(VoterName::new)));
         }
 
         Self {
@@ -86,56 +87,34 @@ pub(super) fn log_batch(
 
     if let Some(limit) = batch.limit {
         register_period(tx, contest, limit)?;
-    }
-    for (verdict, voter) in verdicts.iter_mut().zip(&batch.voters) {
-        if *verdict == BallotVerdict::Counted
-            && !claim_place(tx, contest, batch.limit, voter.as_ref())?
-        {
-            *verdict = BallotVerdict::OverLimit;
+        for (verdict, voter) in verdicts.iter_mut().zip(&batch.voters) {
+            if let (BallotVerdict::Counted, Some(voter)) = (*verdict, voter)
+                && !claim_place(tx, contest, limit, voter)?
+            {
+                *verdict = BallotVerdict::OverLimit;
+            }
         }
     }
 
-    let count = |wanted| to_limit(verdicts.iter().filter(|v| **v == wanted).count());
-    let codes: Vec<u8> = verdicts.iter().map(|v| verdict_code(*v)).collect();
-    tx.prepare_cached(
-        "INSERT INTO log (contest, batch, time, body, verdicts, counted, over_limit) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
-    )?
-    .execute(params![
+    let sql = "INSERT INTO log (contest, batch, time, body, verdicts, counted, over_limit) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)";
+    tx.prepare_cached(sql)?.execute(params![
         contest,
         batch.batch.as_bytes(),
         batch.time,
         batch.body.as_ref(),
-        codes,
-        count(BallotVerdict::Counted),
-        count(BallotVerdict::OverLimit)
+        Vec::from_iter(verdicts.iter().map(encode_verdict)),
+        count_verdicts(&verdicts, BallotVerdict::Counted),
+        count_verdicts(&verdicts, BallotVerdict::OverLimit)
     ])?;
     Ok(verdicts)
 }
 
 pub(super) fn decode_verdicts(codes: &[u8]) -> Vec<BallotVerdict> {
-    codes.iter().copied().map(verdict_from_code).collect()
+    let known = codes.iter().map(|code| VERDICTS.get(usize::from(*code)));
+    Vec::from_iter(known.map(|verdict| *verdict.unwrap_or(&BallotVerdict::Dead)))
 }
 
-/// Returns the stored code of a verdict.
-fn verdict_code(verdict: BallotVerdict) -> u8 {
-    match verdict {
-        BallotVerdict::Counted => 0,
-        BallotVerdict::Duplicate => 1,
-        BallotVerdict::Conflicting => 2,
-        BallotVerdict::OverLimit => 3,
-        BallotVerdict::Dead => 4,
-        BallotVerdict::Late => 5,
-    }
-}
-
-/// Returns the verdict of a stored code.
-fn verdict_from_code(code: u8) -> BallotVerdict {
-    match code {
-        0 => BallotVerdict::Counted,
-        1 => BallotVerdict::Duplicate,
-        2 => BallotVerdict::Conflicting,
-        3 => BallotVerdict::OverLimit,
-        5 => BallotVerdict::Late,
-        _ => BallotVerdict::Dead,
-    }
+fn encode_verdict(verdict: &BallotVerdict) -> u8 {
+    let code = VERDICTS.iter().position(|known| known == verdict);
+    code.expect("each verdict has a code") as u8
 }

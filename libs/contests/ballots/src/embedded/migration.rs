@@ -40,19 +40,13 @@ pub(super) fn migrate_next_ids(tx: &Transaction<'_>) -> rusqlite::Result<bool> {
     let mut ballots = 0;
     while let Some(row) = rows.next()? {
         let (batch, verdicts) = read_batch(row)?;
-        edit_buckets(
-            tx,
-            row.get(2)?,
-            IdEdit::Claim,
-            group_ids([(&batch, &verdicts[..])]),
-        )?;
+        let ids = group_ids([(&batch, &verdicts[..])]);
+        edit_buckets(tx, row.get(2)?, IdEdit::Claim, ids)?;
 
         ballots += verdicts.len();
         if ballots >= BALLOTS_PER_STEP {
-            tx.execute(
-                "INSERT INTO migrated_log VALUES (?1)",
-                [row.get::<_, i64>(3)?],
-            )?;
+            let number: i64 = row.get(3)?;
+            tx.execute("INSERT INTO migrated_log VALUES (?1)", [number])?;
             return Ok(false);
         }
     }

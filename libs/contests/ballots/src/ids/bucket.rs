@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use contests::BallotVerdict;
+use contests::{BallotVerdict, batch::renew_batch_id};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -15,7 +15,7 @@ pub(super) const MAX_MEMBERS: usize = 4_096;
 /// Change that a ballot makes to the bucket of its id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IdEdit {
-    /// Takes the id if it is free.
+    /// Takes the id if it is free, or if the ballot's batch had it before it was [renewed](renew_batch_id).
     Claim,
     /// Frees the id if the ballot's batch has it.
     Release,
@@ -86,12 +86,8 @@ impl IdBucket {
 
         let mut members = Vec::with_capacity(stored.steps.len());
         let mut member = 0_u128;
-        for ((step, owner), digest) in stored
-            .steps
-            .into_iter()
-            .zip(stored.owners)
-            .zip(stored.digests)
-        {
+        let owners = stored.owners.into_iter().zip(stored.digests);
+        for (step, (owner, digest)) in stored.steps.into_iter().zip(owners) {
             member = member.wrapping_add(step);
             let owner = IdOwner {
                 batch: Uuid::from_bytes(*stored.batches.get(owner).ok_or_else(damaged)?),
@@ -150,6 +146,10 @@ impl IdBucket {
         let Some(owner) = self.members.get_mut(&claim.member) else {
             return self.edit_unused(edit, claim);
         };
+
+        if edit == IdEdit::Claim && renew_batch_id(owner.batch) == claim.batch {
+            (owner.batch, owner.met_in) = (claim.batch, None);
+        }
 
         let is_own = owner.batch == claim.batch;
         match edit {

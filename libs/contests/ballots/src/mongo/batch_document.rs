@@ -16,8 +16,11 @@ use mongodb::bson::{
 };
 use uuid::Uuid;
 
-use super::{invalid_field, to_binary, to_date, to_i64};
-use crate::{Error, ids::is_logged};
+use super::fields::{invalid_field, to_binary, to_date};
+use crate::{
+    Error,
+    ids::{count_verdicts, is_logged},
+};
 
 /// Values of the column `verdicts`, which has none for a ballot that counts.
 pub(super) const OVER_LIMIT: &str = "over_limit";
@@ -104,23 +107,14 @@ pub(super) fn encode_batch(
     }
     ids.pop();
 
-    let count = |wanted| {
-        to_i64(
-            verdicts
-                .iter()
-                .filter(|verdict| **verdict == wanted)
-                .count() as u64,
-        )
-    };
     let mut document = rawdoc! {
         "_id": to_binary(batch.header.batch),
         "contest": batch.header.contest.as_str(),
         "time": to_date(batch.header.time),
-        "counted": count(BallotVerdict::Counted),
-        "over_limit": count(BallotVerdict::OverLimit),
+        "counted": count_verdicts(verdicts, BallotVerdict::Counted),
+        "over_limit": count_verdicts(verdicts, BallotVerdict::OverLimit),
         "ids": ids,
     };
-    let mut codes = RawDocumentBuf::new();
 
     let requests = ballots().map(|ballot| match ballot.id {
         BallotId::Indexed(request, _) => Some(request),
@@ -131,39 +125,23 @@ pub(super) fn encode_batch(
         BallotVerdict::Late => Some(LATE),
         _ => None,
     });
-    let mut positions = Vec::from_iter(
-        logged
-            .iter()
-            .map(|at| positions.get(*at).map_or(*at as i64, |stored| *stored)),
-    );
-    if positions
-        .iter()
-        .zip(0..)
-        .all(|(position, index)| *position == index)
-    {
+    let find_position = |at: &usize| positions.get(*at).copied().unwrap_or(*at as i64);
+    let mut positions = Vec::from_iter(logged.iter().map(find_position));
+    if positions.iter().copied().eq(0..logged.len() as i64) {
         positions.clear();
     }
-    for (name, column) in [
-        (
-            cstr!("requests"),
-            Column::encode(requests, |request| request.to_string().into()),
-        ),
-        (
-            cstr!("callers"),
-            Column::encode(ballots().map(|ballot| Some(ballot.tenant)), RawBson::from),
-        ),
-        (
-            cstr!("voters"),
-            Column::encode(ballots().map(|ballot| ballot.voter), RawBson::from),
-        ),
-        (cstr!("verdicts"), Column::encode(marks, RawBson::from)),
-        (
-            cstr!("positions"),
-            Column::encode(positions.into_iter().map(Some), RawBson::from),
-        ),
-    ] {
-        column.append_to(name, &mut document, &mut codes);
-    }
+
+    let mut codes = RawDocumentBuf::new();
+    let mut append = |name, column: Column| column.append_to(name, &mut document, &mut codes);
+    let requests = Column::encode(requests, |request| request.to_string().into());
+    let callers = ballots().map(|ballot| Some(ballot.tenant));
+    let voters = ballots().map(|ballot| ballot.voter);
+    let positions = positions.into_iter().map(Some);
+    append(cstr!("requests"), requests);
+    append(cstr!("callers"), Column::encode(callers, RawBson::from));
+    append(cstr!("voters"), Column::encode(voters, RawBson::from));
+    append(cstr!("verdicts"), Column::encode(marks, RawBson::from));
+    append(cstr!("positions"), Column::encode(positions, RawBson::from));
 
     let (mut fields, mut field_codes) = (RawDocumentBuf::new(), RawDocumentBuf::new());
     for (position, field) in batch.header.fields.iter().enumerate() {
@@ -204,11 +182,7 @@ fn decode_column<'a>(
     codes: Option<&str>,
     ballots: usize,
 ) -> Option<Vec<Option<RawBsonRef<'a>>>> {
-    let values: Vec<RawBsonRef<'a>> = values
-        .into_iter()
-        .flatten()
-        .collect::<Result<_, _>>()
-        .ok()?;
+    let values: Vec<RawBsonRef<'a>> = Result::from_iter(values.into_iter().flatten()).ok()?;
     let cells: Vec<_> = match codes {
         Some(codes) => codes
             .split(' ')
@@ -228,17 +202,22 @@ pub(super) fn start_batch<'a>(
     fields: Vec<FieldHeader>,
 ) -> Option<Batch<'a>> {
     let id = Uuid::from_slice(document.get_binary(id_field).ok()?.bytes).ok()?;
-    let time =
-        Timestamp::from_millisecond(document.get_datetime("time").ok()?.timestamp_millis()).ok()?;
-    Some(Batch::from_log(
-        id,
-        document.get_str("contest").ok()?,
-        time,
-        fields,
-    ))
+    let time = document.get_datetime("time").ok()?.timestamp_millis();
+    let time = Timestamp::from_millisecond(time).ok()?;
+    let contest = document.get_str("contest").ok()?;
+    Some(Batch::from_log(id, contest, time, fields))
+}
+
+/// Returns the header of a field that has this value.
+pub(super) fn describe_field(name: &str, value: RawBsonRef<'_>) -> FieldHeader {
+    let (name, integer) = (name.to_owned(), value.as_str().is_none());
+    FieldHeader { name, integer }
 }
 
 impl<'a> LoggedBatch<'a> {
+    pub(super) fn to_pair(&self) -> (&Batch<'a>, &[BallotVerdict]) {
+        (&self.batch, &self.verdicts)
+    }
     pub(super) fn decode(document: &'a RawDocument) -> Result<Self, Error> {
         Self::read(document).ok_or_else(|| Error("a batch in the ballot log is damaged".to_owned()))
     }
@@ -247,11 +226,8 @@ impl<'a> LoggedBatch<'a> {
         let ids = Vec::from_iter(document.get_str("ids").ok()?.split(' '));
         let codes = document.get_document("codes").ok()?;
         let column = |name| {
-            decode_column(
-                document.get_array(name).ok(),
-                codes.get_str(name).ok(),
-                ids.len(),
-            )
+            let values = document.get_array(name).ok();
+            decode_column(values, codes.get_str(name).ok(), ids.len())
         };
         let (requests, callers, voters) =
             (column("requests")?, column("callers")?, column("voters")?);
@@ -261,24 +237,15 @@ impl<'a> LoggedBatch<'a> {
         let field_codes = codes.get_document("fields").ok()?;
         for field in document.get_document("fields").ok()? {
             let (name, values) = field.ok()?;
-            let cells = decode_column(
-                values.as_array(),
-                field_codes.get_str(name.as_str()).ok(),
-                ids.len(),
-            )?;
-            let integer = cells.iter().flatten().next()?.as_str().is_none();
-            headers.push(FieldHeader {
-                name: name.as_str().to_owned(),
-                integer,
-            });
+            let codes = field_codes.get_str(name.as_str()).ok();
+            let cells = decode_column(values.as_array(), codes, ids.len())?;
+            let first = *cells.iter().flatten().next()?;
+            headers.push(describe_field(name.as_str(), first));
             fields.push(cells);
         }
         // A batch needs a field, and a strike has no values.
         if headers.is_empty() {
-            headers.push(FieldHeader {
-                name: String::new(),
-                integer: false,
-            });
+            headers.push(describe_field("", RawBsonRef::String("")));
             fields.push(vec![None; ids.len()]);
         }
 
@@ -298,18 +265,14 @@ impl<'a> LoggedBatch<'a> {
             let values = fields.iter().map(|cells| decode_value(cells[at]));
             logged.batch.push(callers[at]?.as_str()?, id, voter, values);
 
-            logged
-                .verdicts
-                .push(match marks[at].and_then(RawBsonRef::as_str) {
-                    None => BallotVerdict::Counted,
-                    Some(LATE) => BallotVerdict::Late,
-                    Some(_) => BallotVerdict::OverLimit,
-                });
-            logged.positions.push(
-                positions[at]
-                    .and_then(RawBsonRef::as_i64)
-                    .unwrap_or(at as i64),
-            );
+            let verdict = match marks[at].and_then(RawBsonRef::as_str) {
+                None => BallotVerdict::Counted,
+                Some(LATE) => BallotVerdict::Late,
+                Some(_) => BallotVerdict::OverLimit,
+            };
+            logged.verdicts.push(verdict);
+            let position = positions[at].and_then(RawBsonRef::as_i64);
+            logged.positions.push(position.unwrap_or(at as i64));
         }
         Some(logged)
     }

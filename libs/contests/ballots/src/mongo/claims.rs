@@ -3,26 +3,20 @@
 //! Places are claimed under the voter's normalized name. Stored places under other spellings count, too.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     iter,
 };
 
-use contests::batch::BatchHeader;
+use contests::batch::{BatchHeader, renew_batch_id};
 use futures::{TryStreamExt, future::BoxFuture};
 use mongodb::bson::{DateTime, RawDocumentBuf, doc, raw::cstr, rawdoc};
 use uuid::Uuid;
 
-use super::{MAX_COMMAND_DOCUMENTS, Store, erasure::match_prefix, invalid_field};
+use super::{MAX_COMMAND_DOCUMENTS, Store, erasure::match_prefix, fields::invalid_field};
 use crate::{Error, key::VoterName, voter_limit::VoterLimit};
 
-/// Position of a ballot among those that are inserted together.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct BallotPosition {
-    /// Index of its batch.
-    pub(super) batch: usize,
-    /// Index in its batch.
-    pub(super) ballot: usize,
-}
+/// Index of a batch among those that are inserted together, and of a ballot in it.
+pub(super) type BallotPosition = (usize, usize);
 
 /// A ballot that needs one of its voter's places.
 #[derive(Debug, Clone)]
@@ -55,15 +49,14 @@ impl Claim {
             voter_key: key(&name),
             other_keys: others.iter().map(|other| key(other)).collect(),
             limit,
-            ballot: format!("{}/{}", header.batch.simple(), position.ballot),
+            ballot: format!("{}/{}", header.batch.simple(), position.1),
         }
     }
 
     fn place_document(&self, place: usize) -> RawDocumentBuf {
-        let Self {
-            voter_key, ballot, ..
-        } = self;
-        let mut row = rawdoc! { "_id": format!("{voter_key}/{place}"), "voter": voter_key.as_str(), "ballot": ballot.as_str() };
+        let (voter, ballot) = (self.voter_key.as_str(), self.ballot.as_str());
+        let mut row =
+            rawdoc! { "_id": format!("{voter}/{place}"), "voter": voter, "ballot": ballot };
         if let Some(expire) = self.limit.places_expire {
             row.append(cstr!("ends"), DateTime::from_millis(expire));
         }
@@ -79,38 +72,46 @@ pub(super) fn claim_places(
     mut pending: Vec<Claim>,
 ) -> BoxFuture<'_, Result<Vec<BallotPosition>, Error>> {
     Box::pin(async move {
-        let mut over_limit: Vec<Claim> = Vec::new();
+        let mut over_limit = Vec::new();
         while !pending.is_empty() {
             let taken = find_taken_places(store, &pending).await?;
-            let ClaimRound {
-                attempts,
-                deferred,
-                rejected,
-            } = choose_places(&taken, pending);
-            over_limit.extend(rejected);
-            let rows: Vec<_> = attempts
-                .iter()
-                .map(|attempt| attempt.claim.place_document(attempt.place))
-                .collect();
-            let refused = store.collections().claims.insert_new(&rows).await?;
+            if let Some(earlier) = find_renewed_batch(&taken, &pending) {
+                release_places(store, earlier).await?;
+                continue;
+            }
+
+            let round = choose_places(&taken, pending);
+            over_limit.extend(round.rejected);
+            let attempts = round.attempts.iter();
+            let rows = Vec::from_iter(attempts.map(|(claim, place)| claim.place_document(*place)));
+
             // Another process was faster, perhaps with the same ballots.
-            pending = deferred;
-            pending.extend(
-                refused
-                    .into_iter()
-                    .map(|index| attempts[index].claim.clone()),
-            );
+            pending = round.deferred;
+            for refused in store.claims.insert_new(&rows).await? {
+                pending.push(round.attempts[refused].0.clone());
+            }
             // Restores the order of each voter's ballots.
             pending.sort_by_key(|claim| claim.position);
         }
-        Ok(over_limit.into_iter().map(|claim| claim.position).collect())
+        Ok(over_limit)
     })
+}
+
+/// Finds a batch that has taken places, and now claims them under its [renewed](renew_batch_id) id.
+fn find_renewed_batch(taken: &HashMap<String, Places>, pending: &[Claim]) -> Option<Uuid> {
+    let read_batch = |ballot: &String| ballot.split('/').next()?.parse::<Uuid>().ok();
+    let claiming = BTreeSet::from_iter(pending.iter().filter_map(|one| read_batch(&one.ballot)));
+    let mut owners = taken
+        .values()
+        .flat_map(Places::values)
+        .filter_map(read_batch);
+    owners.find(|owner| claiming.contains(&renew_batch_id(*owner)))
 }
 
 /// Frees the places of a batch's ballots.
 pub(super) async fn release_places(store: &Store, batch: Uuid) -> Result<(), Error> {
     let places = doc! { "ballot": match_prefix(&batch.simple().to_string()) };
-    store.collections().claims.delete([places]).await.map(drop)
+    store.claims.delete([places]).await.map(drop)
 }
 
 /// Ballots by their place.
@@ -130,39 +131,22 @@ async fn find_taken_places(
     }
     let mut taken: HashMap<String, Places> = HashMap::new();
     let mut under_other_spellings = Vec::new();
-    for chunk in voters
-        .keys()
-        .collect::<Vec<_>>()
-        .chunks(MAX_COMMAND_DOCUMENTS)
-    {
+    for chunk in Vec::from_iter(voters.keys()).chunks(MAX_COMMAND_DOCUMENTS) {
         let mut rows = store
-            .collections()
             .claims
             .find(doc! { "voter": { "$in": chunk } })
             .await?;
         while let Some(row) = rows.try_next().await? {
-            let text = |field| row.get_str(field).map_err(|_| invalid_field(field));
-            let place = text("_id")?
-                .rsplit('/')
-                .next()
-                .and_then(|place| place.parse().ok());
-            let place: usize = place.ok_or_else(|| invalid_field("_id"))?;
-            let spelling = text("voter")?;
-            let ballot = text("ballot")?;
-            let ballot = ballot
-                .strip_suffix(NORMALIZED_SUFFIX)
-                .unwrap_or(ballot)
-                .to_owned();
-            match voters.get(spelling) {
-                Some(voter) if voter != spelling => {
-                    under_other_spellings.push((voter, place, ballot))
-                }
-                _ => drop(
-                    taken
-                        .entry(spelling.to_owned())
-                        .or_default()
-                        .insert(place, ballot),
-                ),
+            let place = row.get_str("_id")?.rsplit('/').next().unwrap_or_default();
+            let place: usize = place.parse().map_err(|_| invalid_field("_id"))?;
+            let ballot = row.get_str("ballot")?.trim_end_matches(NORMALIZED_SUFFIX);
+
+            let spelling = row.get_str("voter")?;
+            if let Some(voter) = voters.get(spelling).filter(|voter| *voter != spelling) {
+                under_other_spellings.push((voter, place, ballot.to_owned()));
+            } else {
+                let places = taken.entry(spelling.to_owned()).or_default();
+                places.insert(place, ballot.to_owned());
             }
         }
     }
@@ -179,27 +163,20 @@ fn add_place(places: &mut Places, place: usize, ballot: String) {
     if places.values().any(|known| *known == ballot) {
         return;
     }
-    let free = iter::once(place)
-        .chain(0..)
-        .find(|place| !places.contains_key(place));
+    let mut numbers = iter::once(place).chain(0..);
+    let free = numbers.find(|place| !places.contains_key(place));
     places.extend(free.map(|free| (free, ballot)));
 }
 
 /// One round of claims.
 #[derive(Debug, Default)]
 struct ClaimRound {
-    attempts: Vec<ClaimAttempt>,
+    /// Claims with a place that seems to be free.
+    attempts: Vec<(Claim, usize)>,
     /// Claims that get a place only if one of the voter's attempts fails.
     deferred: Vec<Claim>,
     /// Claims of voters without a free place.
-    rejected: Vec<Claim>,
-}
-
-/// Claim of a place that seems to be free.
-#[derive(Debug)]
-struct ClaimAttempt {
-    claim: Claim,
-    place: usize,
+    rejected: Vec<BallotPosition>,
 }
 
 /// Chooses a free place for each claim. Skips ballots that have a place already.
@@ -217,10 +194,10 @@ fn choose_places(taken: &HashMap<String, Places>, pending: Vec<Claim>) -> ClaimR
         match (next..max).find(|place| !taken.contains_key(place)) {
             Some(place) => {
                 last_chosen.insert(claim.voter_key.clone(), place);
-                round.attempts.push(ClaimAttempt { claim, place });
+                round.attempts.push((claim, place));
             }
             None if last_chosen.contains_key(&claim.voter_key) => round.deferred.push(claim),
-            None => round.rejected.push(claim),
+            None => round.rejected.push(claim.position),
         }
     }
     round

@@ -1,6 +1,6 @@
 //! The driver's handles, which are replaced if the driver refuses a restored server.
 
-use std::sync::OnceLock;
+use std::{ops::Deref, sync::OnceLock};
 
 use mongodb::{Client, Database, options::ClientOptions};
 
@@ -42,11 +42,9 @@ pub(super) struct Collections {
 
 impl Collections {
     pub(super) fn open(options: &ClientOptions) -> mongodb::error::Result<Self> {
-        let name = options
-            .default_database
-            .as_deref()
-            .unwrap_or(DEFAULT_DATABASE);
-        let database = Client::with_options(options.clone())?.database(name);
+        let name = options.default_database.as_deref();
+        let database =
+            Client::with_options(options.clone())?.database(name.unwrap_or(DEFAULT_DATABASE));
         let collection = |name| TimedCollection::open(&database, name);
         Ok(Self {
             batches: collection("batches"),
@@ -66,37 +64,36 @@ impl Collections {
     }
 }
 
-impl Store {
+impl Deref for Store {
+    type Target = Collections;
+
     /// Returns the collections of the newest client.
-    pub(super) fn collections(&self) -> &Collections {
+    fn deref(&self) -> &Collections {
         let mut newest = &self.first_collections;
         while let Some(successor) = newest.successor.get() {
             newest = successor;
         }
         newest
     }
+}
 
+impl Store {
     /// Opens a new client if this error of `used` says that it refuses the primary.
     pub(super) async fn reconnect_if_stale(
         &self,
         used: &Collections,
         error: &Error,
     ) -> Result<(), Error> {
-        if error.0.contains(STALE_PRIMARY)
-            && used
-                .successor
-                .set(Box::new(Collections::open(&self.options)?))
-                .is_ok()
-        {
+        if !error.0.contains(STALE_PRIMARY) {
+            return Ok(());
+        }
+        let successor = Box::new(Collections::open(&self.options)?);
+        if used.successor.set(successor).is_ok() {
             tracing::warn!(
                 "MongoDB's primary is older than the last one, as after a restore; connecting again"
             );
-            used.database
-                .client()
-                .clone()
-                .shutdown()
-                .immediate(true)
-                .await;
+            let client = used.database.client().clone();
+            client.shutdown().immediate(true).await;
         }
         Ok(())
     }

@@ -3,20 +3,22 @@
 //!
 //! Writes are plain commands: the driver's own have no time limit, and a repeat of theirs waits for the abandoned one.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use futures::{StreamExt as _, TryStreamExt as _, stream::FuturesOrdered};
 use mongodb::{
     Collection, Database,
-    action::{Aggregate, CountDocuments, Distinct, Find, FindOne},
+    action::{Aggregate, CountDocuments, Find, FindOne},
     bson::{Document, RawArrayBuf, RawDocumentBuf, doc, raw::CStr, raw::cstr, rawdoc},
     options::{CollectionOptions, ReadConcern},
 };
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use super::{
     DUPLICATE_KEY, LONG_TIMEOUT, MAX_COMMAND_DOCUMENTS, MAX_CONCURRENT_COMMANDS,
-    fields::read_number,
+    errors::describe_unconfirmed,
+    fields::{invalid_field, read_number, to_i64, to_uuid},
 };
 use crate::Error;
 
@@ -76,12 +78,10 @@ impl TimedCollection {
 
     /// Opens a collection for which one node's confirm is enough.
     pub(super) fn open_volatile(database: &Database, name: &str) -> Self {
-        let options = CollectionOptions::builder()
-            .read_concern(ReadConcern::local())
-            .build();
+        let options = CollectionOptions::builder().read_concern(ReadConcern::local());
         Self {
             database: database.clone(),
-            untimed: database.collection_with_options(name, options),
+            untimed: database.collection_with_options(name, options.build()),
             write_concern: rawdoc! { "w": 1 },
         }
     }
@@ -99,32 +99,26 @@ impl TimedCollection {
     }
 
     pub(super) fn count_documents(&self, filter: Document) -> CountDocuments<'_> {
-        self.untimed
-            .count_documents(filter)
-            .max_time(find_time_left())
+        let count = self.untimed.count_documents(filter);
+        count.max_time(find_time_left())
     }
 
-    pub(super) fn distinct(&self, field: &str, filter: Document) -> Distinct<'_> {
-        self.untimed
-            .distinct(field, filter)
-            .max_time(find_time_left())
+    /// Returns the different UUIDs in a field of the matching documents.
+    pub(super) async fn list_ids(
+        &self,
+        field: &str,
+        filter: Document,
+    ) -> Result<BTreeSet<Uuid>, Error> {
+        let distinct = self.untimed.distinct(field, filter);
+        let values = distinct.max_time(find_time_left()).await?;
+        Option::from_iter(values.iter().map(to_uuid)).ok_or_else(|| invalid_field(field))
     }
 
     /// Inserts documents in any order, and returns the positions of those that exist already. If the call is repeated,
     /// the documents that it inserted the first time exist already.
     pub(super) async fn insert_new(&self, rows: &[RawDocumentBuf]) -> Result<Vec<usize>, Error> {
-        Ok(self
-            .write(cstr!("insert"), cstr!("documents"), rows)
-            .await?
-            .refused)
-    }
-
-    /// Inserts documents in one command, until one exists already. Returns true if all were new.
-    pub(super) async fn insert_in_order(&self, rows: &[RawDocumentBuf]) -> Result<bool, Error> {
-        let written = self
-            .send(cstr!("insert"), cstr!("documents"), rows, 0, true)
-            .await?;
-        Ok(written.refused.is_empty())
+        let written = self.write(cstr!("insert"), cstr!("documents"), rows);
+        Ok(written.await?.refused)
     }
 
     /// Changes or replaces one document. Returns true if one matches.
@@ -133,24 +127,20 @@ impl TimedCollection {
         filter: Document,
         change: Document,
     ) -> Result<bool, Error> {
-        Ok(self
-            .update_each(&[to_raw(&doc! { "q": filter, "u": change })?])
-            .await?
-            == 1)
+        let statement = doc! { "q": filter, "u": change }.try_into()?;
+        Ok(self.update_each(&[statement]).await? == 1)
     }
 
     /// Changes or replaces one document, or inserts it. Returns false if another one has its unique key.
     pub(super) async fn upsert(&self, filter: Document, change: Document) -> Result<bool, Error> {
-        let statement = to_raw(&doc! { "q": filter, "u": change, "upsert": true })?;
+        let statement = doc! { "q": filter, "u": change, "upsert": true }.try_into()?;
         Ok(self.update_each(&[statement]).await? == 1)
     }
 
     /// Runs statements with a filter `q` and a change `u`. Returns the number of matches.
     pub(super) async fn update_each(&self, statements: &[RawDocumentBuf]) -> Result<usize, Error> {
-        Ok(self
-            .write(cstr!("update"), cstr!("updates"), statements)
-            .await?
-            .count)
+        let written = self.write(cstr!("update"), cstr!("updates"), statements);
+        Ok(written.await?.count)
     }
 
     /// Deletes the documents that match any filter, and returns their number.
@@ -158,14 +148,12 @@ impl TimedCollection {
         &self,
         filters: impl IntoIterator<Item = Document>,
     ) -> Result<usize, Error> {
-        let statements = filters
-            .into_iter()
-            .map(|filter| to_raw(&doc! { "q": filter, "limit": 0 }));
-        let statements: Vec<_> = statements.collect::<Result<_, _>>()?;
-        Ok(self
-            .write(cstr!("delete"), cstr!("deletes"), &statements)
-            .await?
-            .count)
+        let mut statements = Vec::new();
+        for filter in filters {
+            statements.push(doc! { "q": filter, "limit": 0 }.try_into()?);
+        }
+        let written = self.write(cstr!("delete"), cstr!("deletes"), &statements);
+        Ok(written.await?.count)
     }
 
     /// Sends as many commands as the items need, in any order.
@@ -184,15 +172,14 @@ impl TimedCollection {
                 results.extend(running.next().await.transpose()?);
             }
             let count = count_fitting(&items[first..]);
-            running.push_back(self.send(command, list, &items[first..first + count], first, false));
+            running.push_back(self.send(command, list, &items[first..first + count], first));
             first += count;
         }
         results.extend(running.try_collect::<Vec<_>>().await?);
 
-        let mut refused =
-            Vec::from_iter(results.iter().flat_map(|result| &result.refused).copied());
-        refused.sort_unstable();
         let count = results.iter().map(|result| result.count).sum();
+        let mut refused = Vec::from_iter(results.into_iter().flat_map(|result| result.refused));
+        refused.sort_unstable();
         Ok(WriteResult { count, refused })
     }
 
@@ -203,29 +190,30 @@ impl TimedCollection {
         list: &CStr,
         items: &[RawDocumentBuf],
         first: usize,
-        is_ordered: bool,
     ) -> Result<WriteResult, Error> {
+        let items = RawArrayBuf::from_iter(items.iter().map(|item| &**item));
         let mut request = RawDocumentBuf::new();
         request.append(command, self.untimed.name());
-        request.append(
-            list,
-            &*RawArrayBuf::from_iter(items.iter().map(|item| &**item)),
-        );
-        request.append(cstr!("ordered"), is_ordered);
+        request.append(list, &*items);
+        request.append(cstr!("ordered"), false);
         request.append(cstr!("writeConcern"), &*self.write_concern);
-        request.append(
-            cstr!("maxTimeMS"),
-            i32::try_from(find_time_left().as_millis()).unwrap_or(i32::MAX),
-        );
+        request.append(cstr!("maxTimeMS"), to_i64(find_time_left().as_millis()));
 
         let answer = Box::pin(self.database.run_raw_command(request).into_future()).await?;
         read_answer(&answer, first)
     }
 }
 
-pub(super) fn to_raw(document: &Document) -> Result<RawDocumentBuf, Error> {
-    RawDocumentBuf::try_from(document)
-        .map_err(|error| Error(format!("a document cannot be encoded: {}", error.kind)))
+/// Reads and converts all documents that a query finds.
+pub(super) async fn read_all<T>(
+    find: Find<'_, Document>,
+    read: impl Fn(&Document) -> Result<T, Error>,
+) -> Result<Vec<T>, Error> {
+    let (mut rows, mut found) = (find.await?, Vec::new());
+    while let Some(row) = rows.try_next().await? {
+        found.push(read(&row)?);
+    }
+    Ok(found)
 }
 
 /// Returns how many of the items one command takes; at least one.
@@ -243,18 +231,12 @@ fn read_answer(answer: &Document, first: usize) -> Result<WriteResult, Error> {
     // Without a majority, the write may be lost.
     if let Ok(error) = answer.get_document("writeConcernError") {
         let name = error.get_str("codeName").unwrap_or_default();
-        return Err(Error(format!(
-            "a write was not confirmed by a majority: {name}"
-        )));
+        return Err(Error(describe_unconfirmed(name)));
     }
 
     let mut refused = Vec::new();
-    for error in answer
-        .get_array("writeErrors")
-        .into_iter()
-        .flatten()
-        .filter_map(|error| error.as_document())
-    {
+    let errors = answer.get_array("writeErrors").into_iter().flatten();
+    for error in errors.filter_map(|error| error.as_document()) {
         let code = error.get_i32("code").unwrap_or_default();
         if code != DUPLICATE_KEY {
             return Err(Error(format!("a write failed with code {code}")));

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, sync::atomic::AtomicBool, time::Duration};
 
-use mongodb::options::{ClientOptions, ReadConcern, SelectionCriteria, WriteConcern};
+use mongodb::options::{ClientOptions, ReadConcern, ReadPreference, WriteConcern};
 
 use super::{ConnectError, MongoBallots, Store, collections::Collections, sharding, upgrade};
 use crate::read_permits::{self, ReadPermits};
@@ -22,38 +22,24 @@ impl MongoBallots {
     /// indexes. Ignores the URL's read preference and its read and write concerns, because ballots are counted exactly
     /// only with the values set here.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
-        let mut options = ClientOptions::parse(url)
-            .await
-            .map_err(|error| ConnectError::from_parser(&error))?;
+        let parsed = ClientOptions::parse(url).await;
+        let mut options = parsed.map_err(|error| ConnectError::from_parser(&error))?;
         options.app_name = Some("marea".to_owned());
         options.server_selection_timeout = Some(SELECTION_TIMEOUT);
         options.connect_timeout = Some(CONNECT_TIMEOUT);
-        let journaled = WriteConcern::builder()
-            .w(mongodb::options::Acknowledgment::Majority)
-            .journal(true)
-            .build();
-        options.write_concern = Some(journaled);
+        options
+            .write_concern
+            .insert(WriteConcern::majority())
+            .journal = Some(true);
         options.read_concern = Some(ReadConcern::majority());
-        options.selection_criteria = Some(SelectionCriteria::ReadPreference(
-            mongodb::options::ReadPreference::Primary,
-        ));
+        options.selection_criteria = Some(ReadPreference::Primary.into());
         // Zero means no limit.
         options.max_pool_size = match options.max_pool_size {
             Some(0) => Some(0),
             size => Some(size.unwrap_or(DEFAULT_CONNECTIONS) + READ_CONNECTIONS),
         };
-        let store = Store::open(options).map_err(|_| ConnectError::Url)?;
-        // First, because some indexes cannot be created in a wrongly sharded collection.
-        sharding::check_sharding(&store.collections().database).await?;
-        Box::pin(upgrade::prepare_database(&store)).await?;
-        Ok(Self(Arc::new(store)))
-    }
-}
-
-impl Store {
-    fn open(options: ClientOptions) -> mongodb::error::Result<Self> {
-        Ok(Self {
-            first_collections: Collections::open(&options)?,
+        let store = Store {
+            first_collections: Collections::open(&options).map_err(|_| ConnectError::Url)?,
             options,
             memory: parking_lot::Mutex::default(),
             lacks_indexes: AtomicBool::new(false),
@@ -62,6 +48,10 @@ impl Store {
             searches: ReadPermits::default(),
             receipts: super::receipts::Questions::default(),
             audits: ReadPermits::default(),
-        })
+        };
+        // First, because some indexes cannot be created in a wrongly sharded collection.
+        sharding::check_sharding(&store.database).await?;
+        Box::pin(upgrade::prepare_database(&store)).await?;
+        Ok(Self(Arc::new(store)))
     }
 }

@@ -47,7 +47,17 @@ impl ConnectError {
         }
     }
 
-    pub(super) fn from_driver(error: Error) -> Self {
+    /// Returns the error code of the server.
+    pub(super) fn server_code(error: &Error) -> Option<i32> {
+        match &*error.kind {
+            ErrorKind::Command(answer) => Some(answer.code),
+            _ => None,
+        }
+    }
+}
+
+impl From<Error> for ConnectError {
+    fn from(error: Error) -> Self {
         let is_final = Self::server_code(&error)
             .is_some_and(|code| PERMANENT_ERRORS.contains(&code))
             || matches!(*error.kind, ErrorKind::Authentication { .. });
@@ -58,13 +68,10 @@ impl ConnectError {
             Self::Unreachable(reason)
         }
     }
+}
 
-    /// Returns the error code of the server.
-    pub(super) fn server_code(error: &Error) -> Option<i32> {
-        if let ErrorKind::Command(answer) = error.kind.as_ref() {
-            Some(answer.code)
-        } else {
-            None
-        }
+impl From<crate::Error> for ConnectError {
+    fn from(error: crate::Error) -> Self {
+        Self::Unreachable(error.0)
     }
 }

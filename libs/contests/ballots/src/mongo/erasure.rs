@@ -2,20 +2,18 @@
 
 use std::time::{Duration, Instant};
 
-use contests::{Batch, LedgerEntry, forgetting::Forgetting};
-use futures::{TryStreamExt as _, future::BoxFuture};
+use contests::{Batch, forgetting::Forgetting};
+use futures::future::BoxFuture;
 use mongodb::bson::{Document, RawBsonRef, RawDocument, doc, raw::cstr, rawdoc};
 use sha2::{Digest as _, Sha256};
 
 use super::{
     LONG_TIMEOUT, Store,
     batch_document::{LoggedBatch, encode_batch},
-    commands::{TimedCollection, apply_timeout},
-    fields::encode_increments,
+    commands::{TimedCollection, apply_timeout, read_all},
+    fields::{invalid_field, to_binary, to_i64},
     ids::edit_buckets,
-    invalid_field,
     log::BatchScan,
-    to_binary,
 };
 use crate::{
     Error,
@@ -31,12 +29,7 @@ fn marker(contest: &str) -> Document {
 }
 
 pub(super) async fn is_deleted(store: &Store, contest: &str) -> Result<bool, Error> {
-    Ok(store
-        .collections()
-        .deleted
-        .find_one(marker(contest))
-        .await?
-        .is_some())
+    Ok(store.deleted.find_one(marker(contest)).await?.is_some())
 }
 
 /// Matches the texts that begin with a name and a slash, after which `0` sorts.
@@ -51,21 +44,16 @@ pub(super) fn delete_round<'a>(
 ) -> BoxFuture<'a, Result<bool, Error>> {
     Box::pin(async move {
         let began = Instant::now();
-        store
-            .collections()
-            .deleted
-            .upsert(marker(contest), marker(contest))
-            .await?;
-
-        let all = store.collections();
+        let marker = marker(contest);
+        store.deleted.upsert(marker.clone(), marker).await?;
         let by_field = doc! { "contest": contest };
         let by_id = doc! { "_id": match_prefix(contest) };
         for (collection, filter) in [
-            (&all.batches, &by_field),
-            (&all.ids, &by_id),
-            (&all.ledger, &by_field),
-            (&all.claims, &by_id),
-            (&all.keys, &by_id),
+            (&store.batches, &by_field),
+            (&store.ids, &by_id),
+            (&store.ledger, &by_field),
+            (&store.claims, &by_id),
+            (&store.keys, &by_id),
         ] {
             while apply_timeout(LONG_TIMEOUT, delete_chunk(collection, filter.clone())).await? {
                 if began.elapsed() >= time {
@@ -74,9 +62,9 @@ pub(super) fn delete_round<'a>(
             }
         }
 
-        all.seals.delete([doc! { "_id": contest }]).await?;
+        store.seals.delete([doc! { "_id": contest }]).await?;
         // Last, so that sweeps find a round whose deletion was interrupted.
-        all.contests.delete([doc! { "_id": contest }]).await?;
+        store.contests.delete([doc! { "_id": contest }]).await?;
         Ok(true)
     })
 }
@@ -84,14 +72,10 @@ pub(super) fn delete_round<'a>(
 /// Returns false if nothing was left.
 async fn delete_chunk(collection: &TimedCollection, filter: Document) -> Result<bool, Error> {
     let find = collection.find(filter).projection(doc! { "_id": 1 });
-    let mut rows = find
+    let find = find
         .limit(CHUNK_DOCUMENTS.into())
-        .batch_size(CHUNK_DOCUMENTS)
-        .await?;
-    let mut ids = Vec::new();
-    while let Some(mut row) = rows.try_next().await? {
-        ids.push(row.remove("_id").ok_or_else(|| invalid_field("_id"))?);
-    }
+        .batch_size(CHUNK_DOCUMENTS);
+    let ids = read_all(find, |row| Ok(row.get("_id").cloned())).await?;
     if ids.is_empty() {
         return Ok(false);
     }
@@ -106,20 +90,15 @@ pub(super) fn forget_voter<'a>(
     voter: &'a Forgetting,
 ) -> BoxFuture<'a, Result<u64, Error>> {
     Box::pin(async move {
-        let names: Vec<&String> = voter.pseudonyms.keys().collect();
-        let mut wanted = vec![doc! { "voters": { "$in": names } }];
+        let names = Vec::from_iter(voter.pseudonyms.keys());
+        let mut wanted = vec![doc! { "voters": { "$in": &names } }];
         // Only this side can compare texts in all their spellings.
-        wanted.extend(
-            voter
-                .searched_fields
-                .iter()
-                .map(|name| doc! { format!("fields.{name}"): { "$exists": true } }),
-        );
+        for name in &voter.searched_fields {
+            wanted.push(doc! { format!("fields.{name}"): { "$exists": true } });
+        }
 
-        let mut scan = BatchScan::new(
-            doc! { "contest": contest, "$or": wanted },
-            LogPosition::before(None),
-        );
+        let filter = doc! { "contest": contest, "$or": wanted };
+        let mut scan = BatchScan::new(filter, LogPosition::before(None));
         let mut forgotten = 0;
         loop {
             let documents = scan.read_next(store).await?;
@@ -132,15 +111,11 @@ pub(super) fn forget_voter<'a>(
         }
 
         // The voter of a place is the round, the period and the name.
-        let claims = &store.collections().claims;
-        let name = doc! { "$substrBytes": ["$voter", { "$add": [
-            { "$indexOfBytes": ["$voter", "/", i64::try_from(contest.len() + 1).unwrap_or_default()] }, 1,
-        ] }, -1] };
-        let names: Vec<&String> = voter.pseudonyms.keys().collect();
+        let slash = doc! { "$indexOfBytes": ["$voter", "/", to_i64(contest.len() + 1)] };
+        let name = doc! { "$substrBytes": ["$voter", { "$add": [slash, 1] }, -1] };
         let is_own = doc! { "$in": [name, { "$literal": names }] };
-        claims
-            .delete([doc! { "voter": match_prefix(contest), "$expr": is_own }])
-            .await?;
+        let places = doc! { "voter": match_prefix(contest), "$expr": is_own };
+        store.claims.delete([places]).await?;
         Ok(forgotten)
     })
 }
@@ -151,61 +126,33 @@ async fn rewrite_batch(
     stored: &RawDocument,
     voter: &Forgetting,
 ) -> Result<u64, Error> {
-    let LoggedBatch {
-        batch,
-        verdicts,
-        positions,
-    } = LoggedBatch::decode(stored)?;
-    let named = select_named(&batch, &verdicts, voter);
+    let logged = LoggedBatch::decode(stored)?;
+    let (batch, verdicts) = logged.to_pair();
+    let named = select_named(batch, verdicts, voter);
     let count = named.iter().filter(|verdict| is_logged(**verdict)).count();
     if count == 0 {
         return Ok(0);
     }
 
     // The digests first, because only the old batch shows which they are.
-    edit_buckets(
-        store,
-        IdEdit::ClearDigest,
-        group_ids([(&batch, &named[..])]),
-    )
-    .await?;
+    edit_buckets(store, IdEdit::ClearDigest, group_ids([(batch, &named[..])])).await?;
 
-    let body = voter.rewrite_batch(&batch);
+    let body = voter.rewrite_batch(batch);
     let rewritten = Batch::decode_logged(&body).map_err(|error| Error(error.to_string()))?;
-    let document =
-        encode_batch(&rewritten, &verdicts, &positions)?.ok_or_else(|| invalid_field("ids"))?;
+    let document = encode_batch(&rewritten, verdicts, &logged.positions)?;
+    let document = document.ok_or_else(|| invalid_field("ids"))?;
 
     // A process that was paused must not bring back a voter whom another one has forgotten since.
     let mut unchanged = rawdoc! { "_id": to_binary(batch.header.batch) };
     for name in [cstr!("voters"), cstr!("fields"), cstr!("codes")] {
         let mut equal = rawdoc! {};
-        equal.append(
-            cstr!("$eq"),
-            stored.get(name).ok().flatten().unwrap_or(RawBsonRef::Null),
-        );
+        equal.append(cstr!("$eq"), stored.get(name)?.unwrap_or(RawBsonRef::Null));
         unchanged.append(name, &*equal);
     }
     let replacement = rawdoc! { "q": unchanged, "u": document };
-    if store
-        .collections()
-        .batches
-        .update_each(&[replacement])
-        .await?
-        == 0
-    {
-        return Err(Error(
-            "a batch has changed while a voter was removed from it".to_owned(),
-        ));
+    if store.batches.update_each(&[replacement]).await? == 0 {
+        let reason = "a batch has changed while a voter was removed from it";
+        return Err(Error(reason.to_owned()));
     }
     Ok(count as u64)
-}
-
-pub(super) async fn replace_increments(store: &Store, entry: &LedgerEntry) -> Result<(), Error> {
-    let change = doc! { "$set": { "increments": encode_increments(&entry.increments) } };
-    store
-        .collections()
-        .ledger
-        .update_one(doc! { "_id": to_binary(entry.batch) }, change)
-        .await?;
-    Ok(())
 }

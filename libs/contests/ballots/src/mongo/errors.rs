@@ -24,10 +24,7 @@ fn describe_error(error: &mongodb::error::Error) -> String {
             format!("a write failed with code {}", error.code)
         }
         ErrorKind::Write(WriteFailure::WriteConcernError(error)) => {
-            format!(
-                "a write was not confirmed by a majority: {}",
-                error.code_name
-            )
+            describe_unconfirmed(&error.code_name)
         }
         ErrorKind::Command(answer) => format!(
             "a command failed with {} ({})",
@@ -38,6 +35,10 @@ fn describe_error(error: &mongodb::error::Error) -> String {
         }
         other => other.to_string(),
     }
+}
+
+pub(super) fn describe_unconfirmed(code_name: &str) -> String {
+    format!("a write was not confirmed by a majority: {code_name}")
 }
 
 /// Describes the error of a write if the server has answered that it takes none.

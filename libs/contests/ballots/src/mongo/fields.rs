@@ -1,21 +1,45 @@
-//! Reads and encodes fields that documents of several collections have.
+//! Converts the fields that documents of several collections have.
 
-use contests::Increment;
 use jiff::Timestamp;
-use mongodb::bson::{Bson, Document};
+use mongodb::bson::{self, Binary, Bson, DateTime, Document, spec::BinarySubtype};
 use uuid::Uuid;
 
-use super::invalid_field;
 use crate::Error;
 
-/// Encodes increments as one JSON text. An entry can have a hundred of them, and as documents they would cost more than
-/// all ballots of the batch.
-pub(super) fn encode_increments(increments: &[Increment]) -> String {
-    let pairs: Vec<(String, i64)> = increments
-        .iter()
-        .map(|i| (i.counter_name(), i.amount))
-        .collect();
-    serde_json::to_string(&pairs).expect("texts and numbers")
+/// Reports a document with a missing or invalid field.
+pub(super) fn invalid_field(field: &str) -> Error {
+    Error(format!("a document has no valid `{field}`"))
+}
+
+impl From<bson::error::Error> for Error {
+    /// Leaves out the library's text, which may quote a ballot.
+    fn from(error: bson::error::Error) -> Self {
+        invalid_field(error.key.as_deref().unwrap_or("BSON"))
+    }
+}
+
+pub(super) fn to_binary(id: Uuid) -> Binary {
+    bson::Uuid::from_bytes(id.into_bytes()).into()
+}
+
+/// Returns the condition that a field has one of these UUIDs.
+pub(super) fn match_ids(ids: impl IntoIterator<Item = Uuid>) -> Document {
+    bson::doc! { "$in": Vec::from_iter(ids.into_iter().map(to_binary)) }
+}
+
+pub(super) fn to_bytes(bytes: Vec<u8>) -> Binary {
+    let subtype = BinarySubtype::Generic;
+    Binary { subtype, bytes }
+}
+
+/// Converts a number, which stays below 2^63 for every valid producer.
+pub(super) fn to_i64(number: impl TryInto<i64>) -> i64 {
+    number.try_into().unwrap_or(i64::MAX)
+}
+
+/// Converts a time, in whole milliseconds.
+pub(super) fn to_date(time: Timestamp) -> DateTime {
+    DateTime::from_millis(time.as_millisecond())
 }
 
 /// Reads a whole number.
@@ -23,27 +47,26 @@ pub(super) fn read_number(row: &Document, field: &str) -> Result<u64, Error> {
     let found = match row.get(field) {
         Some(Bson::Int64(number)) => u64::try_from(*number).ok(),
         Some(Bson::Int32(number)) => u64::try_from(*number).ok(),
-        #[expect(
-            clippy::cast_possible_truncation,
-            clippy::cast_sign_loss,
-            reason = "sums of whole numbers"
-        )]
         Some(Bson::Double(number)) if *number >= 0.0 => Some(*number as u64),
         _ => None,
     };
     found.ok_or_else(|| invalid_field(field))
 }
 
-/// Reads a time.
 pub(super) fn read_time(row: &Document, field: &str) -> Result<Timestamp, Error> {
-    let found = row.get_datetime(field).map_err(|_| invalid_field(field))?;
-    Timestamp::from_millisecond(found.timestamp_millis()).map_err(|_| invalid_field(field))
+    let milliseconds = row.get_datetime(field)?.timestamp_millis();
+    Timestamp::from_millisecond(milliseconds).map_err(|_| invalid_field(field))
 }
 
-/// Reads a UUID.
 pub(super) fn read_uuid(row: &Document, field: &str) -> Result<Uuid, Error> {
-    let Some(Bson::Binary(binary)) = row.get(field) else {
-        return Err(invalid_field(field));
-    };
-    Uuid::from_slice(&binary.bytes).map_err(|_| invalid_field(field))
+    row.get(field)
+        .and_then(to_uuid)
+        .ok_or_else(|| invalid_field(field))
+}
+
+pub(super) fn to_uuid(value: &Bson) -> Option<Uuid> {
+    match value {
+        Bson::Binary(binary) => Uuid::from_slice(&binary.bytes).ok(),
+        _ => None,
+    }
 }

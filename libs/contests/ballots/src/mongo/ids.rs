@@ -2,11 +2,11 @@
 
 use std::collections::HashMap;
 
-use futures::{TryStreamExt as _, future::BoxFuture};
-use mongodb::bson::{Binary, RawDocumentBuf, doc, rawdoc, spec::BinarySubtype};
+use futures::future::BoxFuture;
+use mongodb::bson::{Document, RawDocumentBuf, doc, rawdoc};
 use uuid::Uuid;
 
-use super::{MAX_COMMAND_DOCUMENTS, Store, invalid_field};
+use super::{MAX_COMMAND_DOCUMENTS, Store, commands::read_all, fields::to_bytes};
 use crate::{
     Error,
     ids::{BucketRequest, IdEdit, IdSearch},
@@ -19,13 +19,6 @@ const MAX_UNREAD_BUCKETS: usize = 32;
 /// Returns the `_id` of a bucket. No name of a contest contains a slash.
 pub(super) fn name_document(contest: &str, key: &str) -> String {
     [contest, "/", key].concat()
-}
-
-fn to_bytes(bytes: Vec<u8>) -> Binary {
-    Binary {
-        subtype: BinarySubtype::Generic,
-        bytes,
-    }
 }
 
 /// Edits buckets. Returns the requests with their outcomes, and those for ids beyond a full bucket.
@@ -42,7 +35,7 @@ pub(super) fn edit_buckets(
         while !pending.is_empty() {
             let names = pending
                 .iter()
-                .map(|request| name_document(&request.contest, &request.key));
+                .map(|one| name_document(&one.contest, &one.key));
             let stored = read_buckets(store, names.collect()).await?;
             pending = write_buckets(store, edit, pending, &stored).await?;
         }
@@ -91,7 +84,7 @@ async fn write_buckets<'r>(
     let deletes = (!emptied_names.is_empty())
         .then(|| doc! { "_id": { "$in": emptied_names }, "ids": { "$in": emptied_bytes } });
 
-    let ids = &store.collections().ids;
+    let ids = &store.ids;
     let (refused, updated, deleted) = tokio::try_join!(
         ids.insert_new(&inserts),
         ids.update_each(&updates),
@@ -99,17 +92,15 @@ async fn write_buckets<'r>(
     )?;
 
     // The server does not say which filter had no match.
-    let mut pending = if updated + deleted == changed.len() {
-        vec![]
-    } else {
-        changed
-    };
+    if updated + deleted == changed.len() {
+        changed.clear();
+    }
     for (position, request) in new.into_iter().enumerate() {
         if refused.binary_search(&position).is_ok() {
-            pending.push(request);
+            changed.push(request);
         }
     }
-    Ok(pending)
+    Ok(changed)
 }
 
 /// Returns the stored buckets among these, by `_id`.
@@ -119,18 +110,8 @@ pub(super) async fn read_buckets(
 ) -> Result<HashMap<String, Vec<u8>>, Error> {
     let mut found = HashMap::new();
     for chunk in names.chunks(MAX_COMMAND_DOCUMENTS) {
-        let find = store
-            .collections()
-            .ids
-            .find(doc! { "_id": { "$in": chunk } });
-        let mut rows = find.batch_size(MAX_COMMAND_DOCUMENTS as u32 + 1).await?;
-        while let Some(row) = rows.try_next().await? {
-            let name = row.get_str("_id").map_err(|_| invalid_field("_id"))?;
-            let bytes = row
-                .get_binary_generic("ids")
-                .map_err(|_| invalid_field("ids"))?;
-            found.insert(name.to_owned(), bytes.clone());
-        }
+        let find = store.ids.find(doc! { "_id": { "$in": chunk } });
+        found.extend(read_all(find.batch_size(chunk.len() as u32 + 1), read_bucket).await?);
     }
     Ok(found)
 }
@@ -148,13 +129,15 @@ pub(super) async fn find_batches(
         ranges.push(doc! { "_id": { "$gte": format!("{name} "), "$lt": format!("{name}!") } });
     }
 
-    let mut rows = store.collections().ids.find(doc! { "$or": ranges }).await?;
     let mut batches = Vec::new();
-    while let Some(row) = rows.try_next().await? {
-        let bytes = row
-            .get_binary_generic("ids")
-            .map_err(|_| invalid_field("ids"))?;
-        batches.extend(search.find_batch(bytes)?);
+    for (_, bytes) in read_all(store.ids.find(doc! { "$or": ranges }), read_bucket).await? {
+        batches.extend(search.find_batch(&bytes)?);
     }
     Ok(batches)
+}
+
+/// Returns the `_id` and the bytes of a bucket.
+pub(super) fn read_bucket(row: &Document) -> Result<(String, Vec<u8>), Error> {
+    let bytes = row.get_binary_generic("ids")?.clone();
+    Ok((row.get_str("_id")?.to_owned(), bytes))
 }

@@ -3,14 +3,15 @@
 
 use contests::BallotVerdict;
 use futures::future::BoxFuture;
-use mongodb::bson::rawdoc;
+use mongodb::bson::{RawDocumentBuf, doc, rawdoc};
 
 use super::{
     Store,
     batch_document::{LATE, encode_batch},
-    claims::{BallotPosition, Claim, claim_places, release_places},
+    claims::{Claim, claim_places, release_places},
+    fields::to_binary,
     ids::edit_buckets,
-    migration, to_binary,
+    migration,
 };
 use crate::{
     Error, IncomingBatch,
@@ -29,19 +30,13 @@ pub(super) fn log_batches<'a>(
         }
 
         let mut verdicts = Vec::from_iter(batches.iter().map(list_first_verdicts));
-        let ids = group_ids(
-            batches
-                .iter()
-                .zip(&verdicts)
-                .map(|(incoming, verdicts)| (incoming.batch, &verdicts[..])),
-        );
+        let decoded = batches.iter().map(|incoming| incoming.batch);
+        let ids = group_ids(decoded.zip(verdicts.iter().map(Vec::as_slice)));
         for request in edit_buckets(store, IdEdit::Claim, ids).await? {
             request.mark_duplicates(&mut verdicts);
         }
 
-        for BallotPosition { batch, ballot } in
-            claim_places(store, list_claims(batches, &verdicts)).await?
-        {
+        for (batch, ballot) in claim_places(store, list_claims(batches, &verdicts)).await? {
             verdicts[batch][ballot] = BallotVerdict::OverLimit;
         }
 
@@ -56,12 +51,8 @@ async fn release_earlier_attempt(store: &Store, late: &IncomingBatch<'_>) -> Res
         is_late: false,
         ..late.clone()
     });
-    edit_buckets(
-        store,
-        IdEdit::Release,
-        group_ids([(late.batch, &verdicts[..])]),
-    )
-    .await?;
+    let ids = group_ids([(late.batch, &verdicts[..])]);
+    edit_buckets(store, IdEdit::Release, ids).await?;
 
     release_places(store, late.batch.header.batch).await
 }
@@ -79,11 +70,7 @@ fn list_claims(batches: &[IncomingBatch<'_>], verdicts: &[Vec<BallotVerdict>]) -
             if verdicts[number][position] == BallotVerdict::Counted
                 && let Some(voter) = ballot.find_limited_voter()
             {
-                let position = BallotPosition {
-                    batch: number,
-                    ballot: position,
-                };
-                claims.push(Claim::new(header, position, limit, voter));
+                claims.push(Claim::new(header, (number, position), limit, voter));
             }
         }
     }
@@ -105,19 +92,14 @@ async fn insert_batches(
         }
     }
 
-    let log = &store.collections().batches;
+    let log = &store.batches;
     let mut replacements = Vec::new();
     for position in log.insert_new(&documents).await? {
         let source = sources[position];
-        let differs = if source.is_late {
-            rawdoc! { "$ne": LATE }
-        } else {
-            rawdoc! { "$eq": LATE }
-        };
-        replacements.push(rawdoc! {
-            "q": { "_id": to_binary(source.batch.header.batch), "$or": [{ "migrated": true }, { "verdicts": differs }] },
-            "u": documents[position].clone(),
-        });
+        let differs = if source.is_late { "$ne" } else { "$eq" };
+        let outdated = doc! { "_id": to_binary(source.batch.header.batch), "$or": [{ "migrated": true }, { "verdicts": { differs: LATE } }] };
+        let outdated = RawDocumentBuf::try_from(outdated)?;
+        replacements.push(rawdoc! { "q": outdated, "u": documents[position].clone() });
     }
     log.update_each(&replacements).await.map(drop)
 }

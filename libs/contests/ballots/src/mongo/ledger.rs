@@ -1,35 +1,155 @@
-//! The ledger and its list of contests.
+//! The ledger, its list of contests, and the seals of rounds.
 
 use std::{
     collections::{BTreeSet, HashMap},
-    ops::RangeInclusive,
     time::Instant,
 };
 
-use contests::{Increment, LedgerEntry, ledger::KEY_SEPARATOR};
-use futures::{TryStreamExt, future::BoxFuture};
+use async_trait::async_trait;
+use contests::{EntryNumbers, Increment, LedgerEntry, ledger::KEY_SEPARATOR, seal::Seal};
+use futures::future::BoxFuture;
 use jiff::Timestamp;
-use mongodb::{
-    Cursor,
-    bson::{Bson, Document, doc},
-};
+use mongodb::bson::{Document, RawDocumentBuf, doc, rawdoc};
 use uuid::Uuid;
 
 use super::{
-    MAX_COMMAND_DOCUMENTS, Store,
-    commands::to_raw,
-    fields::{encode_increments, read_number, read_time, read_uuid},
-    invalid_field,
+    MAX_COMMAND_DOCUMENTS, MongoBallots, OPERATION_TIMEOUT, Store,
+    commands::read_all,
+    fields::{
+        invalid_field, match_ids, read_number, read_time, read_uuid, to_binary, to_date, to_i64,
+    },
     replacement::DatabaseMemory,
-    to_binary, to_date, to_i64,
+    sums,
 };
-use crate::{Error, LedgerContest, StoredEntry, pages::MAX_PAGE_ENTRIES};
+use crate::{
+    EntryRange, Error, Ledger, LedgerContest, LedgerSums, StoredEntry, pages::MAX_PAGE_ENTRIES,
+};
+
+#[async_trait]
+impl Ledger for MongoBallots {
+    async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
+        let work = write_entries(&self.0, entries);
+        self.run_operation("freeze", work).await
+    }
+
+    async fn read_entries(
+        &self,
+        contest: &str,
+        range: &EntryRange,
+    ) -> Result<Vec<LedgerEntry>, Error> {
+        let mut wanted = doc! { "contest": contest };
+        let mut order = doc! { "contest": 1, "_id": 1 };
+        match range {
+            EntryRange::After(None) => {}
+            EntryRange::After(Some(after)) => {
+                wanted.extend(doc! { "_id": { "$gt": to_binary(*after) } })
+            }
+            EntryRange::Numbered(producer, all) => {
+                let numbers = doc! { "$gte": to_i64(*all.start()), "$lte": to_i64(*all.end()) };
+                wanted.extend(doc! { "producer": to_binary(*producer), "number": numbers });
+                order = doc! { "number": 1 };
+            }
+        }
+
+        // A negative limit asks for a single response.
+        let work = async {
+            let find = self.0.ledger.find(wanted).sort(order);
+            read_all(find.limit(-to_i64(MAX_PAGE_ENTRIES)), read_entry).await
+        };
+        self.run_operation("entries", work).await
+    }
+
+    async fn find_entry(&self, contest: &str, batch: Uuid) -> Result<Option<LedgerEntry>, Error> {
+        let wanted = doc! { "_id": to_binary(batch), "contest": contest };
+        let work = async { Ok(self.0.ledger.find_one(wanted).await?) };
+        let row = self.run_operation("entry", work).await?;
+        let entry = row.as_ref().map(read_entry).transpose()?;
+        Ok(entry.filter(|entry| !entry.is_given_up()))
+    }
+
+    async fn list_numbers(&self, contest: &str) -> Result<EntryNumbers, Error> {
+        let _permit = self.0.audits.acquire(OPERATION_TIMEOUT).await?;
+        let work = sums::list_numbers(&self.0, contest);
+        self.run_operation("numbers", work).await
+    }
+
+    async fn sum_ledger(&self, contest: &str) -> Result<LedgerSums, Error> {
+        let _permit = self.0.audits.acquire(OPERATION_TIMEOUT).await?;
+        let work = sums::sum_ledger(&self.0, contest);
+        self.run_operation("snapshot", work).await
+    }
+
+    async fn sum_ballots_up_to(
+        &self,
+        contest: &str,
+        producer: Uuid,
+        number: u64,
+    ) -> Result<u64, Error> {
+        let _permit = self.0.audits.acquire(OPERATION_TIMEOUT).await?;
+        let work = sums::sum_ballots_up_to(&self.0, contest, producer, number);
+        self.run_operation("snapshot", work).await
+    }
+
+    async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
+        let wanted = doc! { "_id": to_binary(entry.batch) };
+        let change = doc! { "$set": { "increments": encode_increments(&entry.increments) } };
+        let work = self.0.ledger.update_one(wanted, change);
+        self.run_operation("erase", work).await.map(drop)
+    }
+
+    async fn list_contests(&self) -> Result<Vec<LedgerContest>, Error> {
+        let work = async {
+            let find = self.0.contests.find(doc! {}).sort(doc! { "_id": 1 });
+            read_all(find, read_contest).await
+        };
+        self.run_operation("contests", work).await
+    }
+
+    async fn start_generation(&self, contest: &str, from: u32) -> Result<bool, Error> {
+        let wanted = doc! { "_id": contest, "generation": i64::from(from) };
+        let change = doc! { "$set": { "generation": i64::from(from) + 1 } };
+        let work = self.0.contests.update_one(wanted, change);
+        self.run_operation("advance", work).await
+    }
+
+    async fn read_seal(&self, contest: &str) -> Result<Option<Seal>, Error> {
+        let work = async { Ok(self.0.seals.find_one(doc! { "_id": contest }).await?) };
+        match self.run_operation("seal", work).await? {
+            Some(row) => Ok(Some(serde_json::from_str(row.get_str("seal")?)?)),
+            None => Ok(None),
+        }
+    }
+
+    async fn replace_seal(
+        &self,
+        contest: &str,
+        old: Option<&Seal>,
+        new: &Seal,
+    ) -> Result<(), Error> {
+        let new = doc! { "seal": serde_json::to_string(new)? };
+        let statement = match old {
+            Some(old) => {
+                doc! { "q": { "_id": contest, "seal": serde_json::to_string(old)? }, "u": { "$set": new } }
+            }
+            None => doc! { "q": { "_id": contest }, "u": { "$setOnInsert": new }, "upsert": true },
+        };
+        let work = async { self.0.seals.update_each(&[statement.try_into()?]).await };
+        self.run_operation("seal", work).await.map(drop)
+    }
+}
+
+fn read_contest(row: &Document) -> Result<LedgerContest, Error> {
+    let name = row.get_str("_id")?.to_owned();
+    let generation = u32::try_from(read_number(row, "generation")?);
+    let generation = generation.map_err(|_| invalid_field("generation"))?;
+    Ok(LedgerContest { name, generation })
+}
 
 /// Builds an entry's document. `added` is the time of the write.
-fn entry_document(entry: &LedgerEntry) -> Document {
-    doc! {
+fn encode_entry(entry: &LedgerEntry) -> RawDocumentBuf {
+    rawdoc! {
         "_id": to_binary(entry.batch),
-        "contest": &entry.contest,
+        "contest": entry.contest.as_str(),
         "revision": entry.revision.to_string(),
         "producer": to_binary(entry.producer),
         "number": to_i64(entry.number),
@@ -48,32 +168,17 @@ fn entry_document(entry: &LedgerEntry) -> Document {
     }
 }
 
-fn decode_increments(increments: &str) -> Option<Vec<Increment>> {
-    let pairs: Vec<(String, i64)> = serde_json::from_str(increments).ok()?;
-    let increment = |(counter, amount): (String, i64)| {
-        let (tally, key) = counter.split_once(KEY_SEPARATOR)?;
-        Some(Increment {
-            tally: tally.to_owned(),
-            key: key.to_owned(),
-            amount,
-        })
-    };
-    pairs.into_iter().map(increment).collect()
-}
-
-pub(super) fn read_entry(row: &Document) -> Result<LedgerEntry, Error> {
-    let text = |field| row.get_str(field).map_err(|_| invalid_field(field));
+fn read_entry(row: &Document) -> Result<LedgerEntry, Error> {
+    let revision = row.get_str("revision")?.parse();
     Ok(LedgerEntry {
         batch: read_uuid(row, "_id")?,
-        contest: text("contest")?.to_owned(),
-        revision: text("revision")?
-            .parse()
-            .map_err(|_| invalid_field("revision"))?,
+        contest: row.get_str("contest")?.to_owned(),
+        revision: revision.map_err(|_| invalid_field("revision"))?,
         producer: read_uuid(row, "producer")?,
         number: read_number(row, "number")?,
         cumulative: read_number(row, "cumulative")?,
         confirmed: read_number(row, "confirmed")?,
-        last: row.get_bool("last").map_err(|_| invalid_field("last"))?,
+        last: row.get_bool("last")?,
         time: read_time(row, "time")?,
         ballots: read_number(row, "ballots")?,
         counted: read_number(row, "counted")?,
@@ -81,12 +186,29 @@ pub(super) fn read_entry(row: &Document) -> Result<LedgerEntry, Error> {
         conflicting: read_number(row, "conflicting")?,
         over_limit: read_number(row, "over_limit")?,
         dead: read_number(row, "dead")?,
-        increments: decode_increments(text("increments")?)
-            .ok_or_else(|| invalid_field("increments"))?,
+        increments: decode_increments(row.get_str("increments")?)?,
     })
 }
 
-pub(super) fn write_entries<'a>(
+/// Encodes increments as one JSON text. An entry can have a hundred of them, and as documents they would cost more than
+/// all ballots of the batch.
+fn encode_increments(increments: &[Increment]) -> String {
+    let pairs = Vec::from_iter(increments.iter().map(|i| (i.counter_name(), i.amount)));
+    serde_json::to_string(&pairs).expect("texts and numbers")
+}
+
+fn decode_increments(text: &str) -> Result<Vec<Increment>, Error> {
+    let mut increments = Vec::new();
+    for (counter, amount) in serde_json::from_str::<Vec<(String, i64)>>(text)? {
+        let parts = counter.split_once(KEY_SEPARATOR);
+        let (tally, key) = parts.ok_or_else(|| invalid_field("increments"))?;
+        let (tally, key) = (tally.to_owned(), key.to_owned());
+        increments.push(Increment { tally, key, amount });
+    }
+    Ok(increments)
+}
+
+fn write_entries<'a>(
     store: &'a Store,
     entries: &'a [LedgerEntry],
 ) -> BoxFuture<'a, Result<Vec<StoredEntry>, Error>> {
@@ -94,16 +216,14 @@ pub(super) fn write_entries<'a>(
         let memory = store.memory();
         let witness = memory.last_written.lock().clone();
         register_contests(store, &memory, entries).await?;
-        let rows = entries.iter().map(|entry| to_raw(&entry_document(entry)));
-        let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
-        let refused = store.collections().ledger.insert_new(&rows).await?;
-        let is_new = |at: usize| refused.binary_search(&at).is_err();
-        let is_witness = |at: usize| {
-            witness
-                .as_ref()
-                .is_some_and(|(_, batch)| *batch == entries[at].batch)
-        };
-        let has_written_witness = (0..entries.len()).any(|at| is_witness(at) && is_new(at));
+
+        let rows = Vec::from_iter(entries.iter().map(encode_entry));
+        let refused = store.ledger.insert_new(&rows).await?;
+        let is_new = |at: &usize| refused.binary_search(at).is_err();
+        let new = Vec::from_iter((0..entries.len()).filter(is_new).map(|at| &entries[at]));
+
+        let witness_batch = witness.as_ref().map(|(_, batch)| *batch);
+        let has_written_witness = new.iter().any(|entry| Some(entry.batch) == witness_batch);
         if has_written_witness {
             store.note_missing_witness(&memory).await?;
         }
@@ -113,52 +233,40 @@ pub(super) fn write_entries<'a>(
             // Their ballots may be gone, too.
             return Err(Error("the database was replaced during a write".into()));
         }
+
         *memory.written_at.lock() = Some(Instant::now());
-        let newest = entries
-            .iter()
-            .enumerate()
-            .rfind(|(at, _)| witness.is_none() || is_new(*at));
-        remember_contests(
-            &memory,
-            entries,
-            newest.map(|(_, entry)| (entry.contest.clone(), entry.batch)),
-        );
-        let ids: Vec<Bson> = refused
-            .iter()
-            .map(|at| to_binary(entries[*at].batch).into())
-            .collect();
-        let mut stored = HashMap::new();
-        for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
-            let mut found = store
-                .collections()
-                .ledger
-                .find(doc! { "_id": { "$in": chunk } })
-                .await?;
-            while let Some(row) = found.try_next().await? {
-                let entry = read_entry(&row)?;
-                stored.insert(
-                    entry.batch,
-                    StoredEntry {
-                        entry,
-                        is_new: false,
-                    },
-                );
-            }
-        }
-        let missing = || Error("an entry disappeared during the insert".into());
-        let to_stored = |(index, entry): (usize, &LedgerEntry)| match refused.binary_search(&index)
-        {
-            Err(_) => Ok(StoredEntry {
-                entry: entry.clone(),
-                is_new: true,
-            }),
-            Ok(_) => stored.get(&entry.batch).cloned().ok_or_else(missing),
+        let newest = if witness.is_some() {
+            new.last().copied()
+        } else {
+            entries.last()
         };
-        entries
-            .iter()
-            .enumerate()
-            .map(to_stored)
-            .collect::<Result<_, Error>>()
+        if let Some(entry) = newest {
+            *memory.last_written.lock() = Some((entry.contest.clone(), entry.batch));
+        }
+        let contests = entries.iter().map(|entry| entry.contest.clone());
+        memory.contests.lock().extend(contests);
+
+        let mut earlier = HashMap::new();
+        for chunk in refused.chunks(MAX_COMMAND_DOCUMENTS) {
+            let ids = match_ids(chunk.iter().map(|at| entries[*at].batch));
+            let found = read_all(store.ledger.find(doc! { "_id": ids }), read_entry).await?;
+            earlier.extend(found.into_iter().map(|entry| (entry.batch, entry)));
+        }
+
+        let mut stored = Vec::new();
+        for (at, own) in entries.iter().enumerate() {
+            let is_new = is_new(&at);
+            let entry = if is_new {
+                Some(own)
+            } else {
+                earlier.get(&own.batch)
+            };
+            let entry = entry
+                .cloned()
+                .ok_or_else(|| Error("an entry has disappeared".into()))?;
+            stored.push(StoredEntry { entry, is_new });
+        }
+        Ok(stored)
     })
 }
 
@@ -172,119 +280,11 @@ async fn register_contests(
     unknown.retain(|contest| !memory.contests.lock().contains(*contest));
 
     for contest in unknown {
-        let change = doc! { "$setOnInsert": { "generation": 1_i64 } };
-        store
-            .collections()
-            .contests
-            .upsert(doc! { "_id": contest }, change)
-            .await?;
+        let (wanted, first) = (
+            doc! { "_id": contest },
+            doc! { "$setOnInsert": { "generation": 1_i64 } },
+        );
+        store.contests.upsert(wanted, first).await?;
     }
     Ok(())
-}
-
-/// Remembers the registrations of written entries, with a new witness if there is one.
-fn remember_contests(
-    memory: &DatabaseMemory,
-    entries: &[LedgerEntry],
-    witness: Option<(String, Uuid)>,
-) {
-    if witness.is_some() {
-        *memory.last_written.lock() = witness;
-    }
-    let contests = entries.iter().map(|entry| entry.contest.clone());
-    memory.contests.lock().extend(contests);
-}
-
-async fn read_all<T>(
-    mut rows: Cursor<Document>,
-    read: impl Fn(&Document) -> Result<T, Error>,
-) -> Result<Vec<T>, Error> {
-    let mut found = Vec::new();
-    while let Some(row) = rows.try_next().await? {
-        found.push(read(&row)?);
-    }
-    Ok(found)
-}
-
-/// Reads as many entries as fit into one response.
-async fn read_page(
-    store: &Store,
-    wanted: Document,
-    order: Document,
-) -> Result<Vec<LedgerEntry>, Error> {
-    let find = store.collections().ledger.find(wanted).sort(order);
-    read_all(
-        find.limit(-to_i64(MAX_PAGE_ENTRIES as u64)).await?,
-        read_entry,
-    )
-    .await
-}
-
-pub(super) async fn list_entries(
-    store: &Store,
-    contest: String,
-    after: Option<Uuid>,
-) -> Result<Vec<LedgerEntry>, Error> {
-    let mut wanted = doc! { "contest": contest };
-    if let Some(after) = after {
-        wanted.insert("_id", doc! { "$gt": to_binary(after) });
-    }
-    read_page(store, wanted, doc! { "contest": 1, "_id": 1 }).await
-}
-
-pub(super) async fn list_numbered(
-    store: &Store,
-    contest: String,
-    producer: Uuid,
-    numbers: RangeInclusive<u64>,
-) -> Result<Vec<LedgerEntry>, Error> {
-    let numbers = doc! { "$gte": to_i64(*numbers.start()), "$lte": to_i64(*numbers.end()) };
-    let wanted = doc! { "contest": contest, "producer": to_binary(producer), "number": numbers };
-    read_page(store, wanted, doc! { "number": 1 }).await
-}
-
-pub(super) async fn find_entry(
-    store: &Store,
-    contest: &str,
-    batch: Uuid,
-) -> Result<Option<LedgerEntry>, Error> {
-    let row = store
-        .collections()
-        .ledger
-        .find_one(doc! { "_id": to_binary(batch), "contest": contest })
-        .await?;
-    let entry = row.as_ref().map(read_entry).transpose()?;
-    Ok(entry.filter(|entry| !entry.is_given_up()))
-}
-
-pub(super) async fn list_contests(store: &Store) -> Result<Vec<LedgerContest>, Error> {
-    let rows = store
-        .collections()
-        .contests
-        .find(doc! {})
-        .sort(doc! { "_id": 1 })
-        .await?;
-    read_all(rows, |row| {
-        let name = row.get_str("_id").map_err(|_| invalid_field("_id"))?;
-        let generation = u32::try_from(read_number(row, "generation")?);
-        Ok(LedgerContest {
-            name: name.to_owned(),
-            generation: generation.map_err(|_| invalid_field("generation"))?,
-        })
-    })
-    .await
-}
-
-pub(super) async fn start_generation(
-    store: &Store,
-    contest: &str,
-    from: u32,
-) -> Result<bool, Error> {
-    let wanted = doc! { "_id": contest, "generation": i64::from(from) };
-    let change = doc! { "$set": { "generation": i64::from(from) + 1 } };
-    store
-        .collections()
-        .contests
-        .update_one(wanted, change)
-        .await
 }

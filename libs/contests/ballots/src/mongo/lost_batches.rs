@@ -3,16 +3,17 @@
 
 use std::collections::BTreeSet;
 
-use futures::{TryStreamExt as _, future::BoxFuture};
-use mongodb::bson::{Bson, Document, doc};
+use futures::future::BoxFuture;
+use mongodb::bson::{Document, doc};
 use uuid::Uuid;
 
 use super::{
     MAX_COMMAND_DOCUMENTS, Store,
     batch_document::LATE,
     claims::release_places,
-    ids::{edit_buckets, name_document},
-    invalid_field, to_binary,
+    commands::read_all,
+    fields::{match_ids, to_binary},
+    ids::{edit_buckets, name_document, read_bucket},
 };
 use crate::{
     Error, UnfinishedBatch,
@@ -36,9 +37,10 @@ pub(super) fn list_unfinished<'a>(
             let finished = find_entries(store, &owners, doc! { "$gt": 0 }).await?;
             unfinished.extend(owners.difference(&finished));
         }
-        Ok(Vec::from_iter(
-            unfinished.into_iter().map(UnfinishedBatch::Claims),
-        ))
+        Ok(unfinished
+            .into_iter()
+            .map(UnfinishedBatch::Claims)
+            .collect())
     })
 }
 
@@ -72,19 +74,13 @@ async fn read_page(
 ) -> Result<Option<Vec<BucketRequest>>, Error> {
     // `0` sorts directly after the slash. A negative limit asks for a single response.
     let remaining = doc! { "_id": { "$gt": &*after, "$lt": format!("{contest}0") } };
-    let find = store.collections().ids.find(remaining);
+    let find = store.ids.find(remaining);
     let find = find.sort(doc! { "_id": 1 }).limit(-PAGE_BUCKETS);
-    let rows: Vec<Document> = find.await?.try_collect().await?;
-
     let mut page = Vec::new();
-    for row in rows {
-        let name = row.get_str("_id").map_err(|_| invalid_field("_id"))?;
-        let bytes = row
-            .get_binary_generic("ids")
-            .map_err(|_| invalid_field("ids"))?;
+    for (name, bytes) in read_all(find, read_bucket).await? {
         let key = &name[contest.len() + 1..];
-        page.push(BucketRequest::from_stored(contest, key, bytes)?);
-        name.clone_into(after);
+        page.push(BucketRequest::from_stored(contest, key, &bytes)?);
+        *after = name;
     }
     Ok((!page.is_empty()).then_some(page))
 }
@@ -109,15 +105,8 @@ async fn find_entries(
 ) -> Result<BTreeSet<Uuid>, Error> {
     let mut found = BTreeSet::new();
     for chunk in Vec::from_iter(batches.iter().copied()).chunks(MAX_COMMAND_DOCUMENTS) {
-        let ids = Vec::from_iter(chunk.iter().map(|batch| Bson::from(to_binary(*batch))));
-        let filter = doc! { "_id": { "$in": &ids }, "ballots": &ballots };
-        let matching = store.collections().ledger.distinct("_id", filter).await?;
-
-        for (batch, id) in chunk.iter().zip(&ids) {
-            if matching.contains(id) {
-                found.insert(*batch);
-            }
-        }
+        let filter = doc! { "_id": match_ids(chunk.iter().copied()), "ballots": &ballots };
+        found.extend(store.ledger.list_ids("_id", filter).await?);
     }
     Ok(found)
 }
@@ -126,8 +115,6 @@ async fn find_entries(
 async fn mark_late(store: &Store, batch: Uuid) -> Result<(), Error> {
     let late =
         doc! { "counted": 0_i64, "over_limit": 0_i64, "verdicts": [LATE], "codes.verdicts": null };
-    let log = &store.collections().batches;
-    log.update_one(doc! { "_id": to_binary(batch) }, doc! { "$set": late })
-        .await
-        .map(drop)
+    let (wanted, change) = (doc! { "_id": to_binary(batch) }, doc! { "$set": late });
+    store.batches.update_one(wanted, change).await.map(drop)
 }

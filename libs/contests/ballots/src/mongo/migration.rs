@@ -11,16 +11,15 @@ use mongodb::bson::{DateTime, Document, RawDocumentBuf, doc, raw::cstr};
 use uuid::Uuid;
 
 use super::{
-    LONG_TIMEOUT, MAX_COMMAND_DOCUMENTS, Store,
-    batch_document::{LoggedBatch, decode_value, encode_batch, start_batch},
-    commands::apply_timeout,
+    LONG_TIMEOUT, MAX_COMMAND_DOCUMENTS, MongoBallots, Store,
+    batch_document::{LoggedBatch, decode_value, describe_field, encode_batch, start_batch},
+    commands::{apply_timeout, read_all},
+    fields::{invalid_field, match_ids, read_uuid},
     ids::edit_buckets,
-    indexes::order_log,
-    invalid_field,
-    leases::set_lease,
+    indexes::index_log,
 };
 use crate::{
-    Error, IncomingBatch,
+    Coordination as _, Error, IncomingBatch,
     ids::{IdEdit, group_ids},
 };
 
@@ -37,11 +36,9 @@ const WAIT_PAUSE: Duration = Duration::from_millis(500);
 
 /// Returns false for a view.
 pub(super) async fn has_collection(store: &Store, name: &str) -> mongodb::error::Result<bool> {
-    let names = store.collections().database.list_collection_names();
-    Ok(!names
-        .filter(doc! { "name": name, "type": "collection" })
-        .await?
-        .is_empty())
+    let wanted = doc! { "name": name, "type": "collection" };
+    let names = store.database.list_collection_names().filter(wanted);
+    Ok(!names.await?.is_empty())
 }
 
 impl Store {
@@ -55,10 +52,8 @@ impl Store {
 }
 
 pub(super) async fn migrate_if_small(store: &Store) -> Result<(), Error> {
-    let old = &store.collections().old_ballots.untimed;
-    if store.has_old_log.load(Ordering::Relaxed)
-        && old.estimated_document_count().await? <= MAX_SMALL_LOG
-    {
+    let count = store.old_ballots.untimed.estimated_document_count();
+    if store.has_old_log.load(Ordering::Relaxed) && count.await? <= MAX_SMALL_LOG {
         while store.has_old_log.load(Ordering::Relaxed) {
             migrate_next(store).await?;
         }
@@ -67,11 +62,12 @@ pub(super) async fn migrate_if_small(store: &Store) -> Result<(), Error> {
 }
 
 /// Converts the old log, or waits for the process that does.
-pub(super) async fn migrate(store: &Store) -> Result<(), Error> {
+pub(super) async fn migrate(log: &MongoBallots) -> Result<(), Error> {
+    let store = &*log.0;
     if !store.has_old_log.load(Ordering::Relaxed) {
         return Ok(());
     }
-    let old = &store.collections().old_ballots.untimed;
+    let old = &store.old_ballots.untimed;
     let ballots = old.estimated_document_count().await?;
     tracing::info!(
         ballots,
@@ -80,7 +76,7 @@ pub(super) async fn migrate(store: &Store) -> Result<(), Error> {
 
     let holder = Uuid::now_v7();
     while has_collection(store, old.name()).await? {
-        if set_lease(store, "migration", holder, LEASE_TIME).await? {
+        if log.set_lease("migration", holder, LEASE_TIME).await? {
             apply_timeout(LONG_TIMEOUT, migrate_next(store)).await?;
         } else {
             tokio::time::sleep(WAIT_PAUSE).await;
@@ -94,7 +90,7 @@ pub(super) async fn migrate(store: &Store) -> Result<(), Error> {
 
 /// Converts the next batches, or drops the old collection after the last one.
 async fn migrate_next(store: &Store) -> Result<(), Error> {
-    let old = &store.collections().old_ballots;
+    let old = &store.old_ballots;
     let remaining = match old.find_one(doc! { "_id": PROGRESS }).await? {
         Some(last) => doc! { "$or": [
             { "contest": last.get("last_contest"), "time": { "$lt": last.get("last_time") } },
@@ -109,9 +105,8 @@ async fn migrate_next(store: &Store) -> Result<(), Error> {
         return Ok(());
     };
     let progress = doc! { "last_contest": contest, "last_time": time };
-    old.upsert(doc! { "_id": PROGRESS }, progress)
-        .await
-        .map(drop)
+    old.upsert(doc! { "_id": PROGRESS }, progress).await?;
+    Ok(())
 }
 
 /// Converts the old batches that have the id of one of these ballots.
@@ -126,39 +121,27 @@ pub(super) async fn migrate_rivals(
     let mut ids = Vec::new();
     for IncomingBatch { batch, .. } in batches {
         let contest = &batch.header.contest;
-        ids.extend(
-            batch
-                .ballots
-                .iter()
-                .map(|ballot| format!("{contest}/{}/{}", ballot.tenant, ballot.id)),
-        );
+        for ballot in &batch.ballots {
+            ids.push(format!("{contest}/{}/{}", ballot.tenant, ballot.id));
+        }
     }
 
-    let all = store.collections();
     for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
-        let find = all.old_ballots.find(doc! { "_id": { "$in": chunk } });
-        let rows = find
-            .projection(doc! { "contest": 1, "time": 1, "batch": 1 })
-            .await?;
-        let mut rivals: Vec<Document> = rows.try_collect().await?;
+        let find = store.old_ballots.find(doc! { "_id": { "$in": chunk } });
+        let find = find.projection(doc! { "contest": 1, "time": 1, "batch": 1 });
+        let rivals = read_all(find, |row| Ok((read_uuid(row, "batch")?, row.clone()))).await?;
+        let mut rivals = BTreeMap::from_iter(rivals);
 
         // Each step converts some, so a call that runs out of time is continued by the next.
         while !rivals.is_empty() {
-            let batches = Vec::from_iter(rivals.iter().map(|row| row.get("batch")));
-            let converted = all
-                .batches
-                .distinct("_id", doc! { "_id": { "$in": batches } })
-                .await?;
-            rivals.retain(|row| {
-                row.get("batch")
-                    .is_some_and(|batch| !converted.contains(batch))
-            });
+            let wanted = doc! { "_id": match_ids(rivals.keys().copied()) };
+            let converted = store.batches.list_ids("_id", wanted).await?;
+            rivals.retain(|batch, _| !converted.contains(batch));
 
-            let contest = rivals.first().map(|row| row.get("contest"));
-            let times = Vec::from_iter(rivals.iter().map(|row| row.get("time")));
-            let batches = Vec::from_iter(rivals.iter().map(|row| row.get("batch")));
-            let filter =
-                doc! { "contest": contest, "time": { "$in": times }, "batch": { "$in": batches } };
+            let contest = rivals.values().next().map(|row| row.get("contest"));
+            let times = Vec::from_iter(rivals.values().map(|row| row.get("time")));
+            let batches = match_ids(rivals.keys().copied());
+            let filter = doc! { "contest": contest, "time": { "$in": times }, "batch": batches };
             if rivals.is_empty() || convert_some(store, filter).await?.is_none() {
                 break;
             }
@@ -167,71 +150,48 @@ pub(super) async fn migrate_rivals(
     Ok(())
 }
 
-/// Returns contest and time of an old ballot, which all of its batch share.
-fn read_moment(row: &RawDocumentBuf) -> Result<(String, DateTime), Error> {
-    let contest = row
-        .get_str("contest")
-        .map_err(|_| invalid_field("contest"))?;
-    Ok((
-        contest.to_owned(),
-        row.get_datetime("time")
-            .map_err(|_| invalid_field("time"))?,
-    ))
-}
-
 /// Converts the first batches that pass a filter. Returns the contest and time of the last; `None` if there is none.
 async fn convert_some(
     store: &Store,
     filter: Document,
 ) -> Result<Option<(String, DateTime)>, Error> {
-    let find = store
-        .collections()
-        .old_ballots
-        .find(filter)
-        .sort(order_log());
-    let mut rows = find
-        .batch_size(2 * MAX_COMMAND_DOCUMENTS as u32)
-        .await?
-        .with_type::<RawDocumentBuf>();
+    let find = store.old_ballots.find(filter).sort(index_log().keys);
+    let rows = find.batch_size(2 * MAX_COMMAND_DOCUMENTS as u32).await?;
+    let mut rows = rows.with_type::<RawDocumentBuf>();
 
     let mut by_batch = BTreeMap::<Vec<u8>, Vec<RawDocumentBuf>>::new();
     let (mut last, mut bytes) = (None, 0);
     while let Some(row) = rows.try_next().await? {
-        let moment = Some(read_moment(&row)?);
+        // All ballots of a batch have the same contest and time.
+        let moment = Some((
+            row.get_str("contest")?.to_owned(),
+            row.get_datetime("time")?,
+        ));
         if bytes >= STEP_BYTES && moment != last {
             break;
         }
         last = moment;
         bytes += row.as_bytes().len();
-        let batch = row
-            .get_binary("batch")
-            .map_err(|_| invalid_field("batch"))?;
-        by_batch.entry(batch.bytes.to_vec()).or_default().push(row);
+        let batch = row.get_binary("batch")?.bytes.to_vec();
+        by_batch.entry(batch).or_default().push(row);
     }
 
     let (mut batches, mut documents) = (Vec::new(), Vec::new());
     for rows in by_batch.values() {
         let logged = join_rows(rows).ok_or_else(|| invalid_field("fields"))?;
-        if let Some(mut document) =
-            encode_batch(&logged.batch, &logged.verdicts, &logged.positions)?
-        {
+        let document = encode_batch(&logged.batch, &logged.verdicts, &logged.positions)?;
+        if let Some(mut document) = document {
             // A redelivery may complete the batch, but must not bring back a forgotten voter, whose digest is 0.
-            let has_forgotten = rows
-                .iter()
-                .any(|row| row.get_i64("digest").is_ok_and(|digest| digest == 0));
+            let has_forgotten = rows.iter().any(|row| row.get_i64("digest").ok() == Some(0));
             document.append(cstr!("migrated"), !has_forgotten);
             documents.push(document);
         }
         batches.push(logged);
     }
 
-    let ids = group_ids(
-        batches
-            .iter()
-            .map(|logged| (&logged.batch, &logged.verdicts[..])),
-    );
+    let ids = group_ids(batches.iter().map(LoggedBatch::to_pair));
     edit_buckets(store, IdEdit::Claim, ids).await?;
-    store.collections().batches.insert_new(&documents).await?;
+    store.batches.insert_new(&documents).await?;
     Ok(last)
 }
 
@@ -243,17 +203,9 @@ fn join_rows(rows: &[RawDocumentBuf]) -> Option<LoggedBatch<'_>> {
         let mut next = 0;
         for field in row.get_document("fields").ok()? {
             let (name, value) = field.ok()?;
-            let known = headers
-                .iter()
-                .position(|header| header.name == name.as_str());
+            let known = headers.iter().position(|one| one.name == name.as_str());
             if known.is_none() {
-                headers.insert(
-                    next,
-                    FieldHeader {
-                        name: name.as_str().to_owned(),
-                        integer: value.as_str().is_none(),
-                    },
-                );
+                headers.insert(next, describe_field(name.as_str(), value));
             }
             next = known.unwrap_or(next) + 1;
         }
@@ -266,16 +218,12 @@ fn join_rows(rows: &[RawDocumentBuf]) -> Option<LoggedBatch<'_>> {
     };
     for row in rows.iter().rev() {
         let fields = row.get_document("fields").ok()?;
-        let values = headers
-            .iter()
-            .map(|header| decode_value(fields.get(&header.name).ok().flatten()));
+        let values = headers.iter().map(|header| fields.get(&header.name).ok()?);
         let id = BallotId::Client(row.get_str("id").ok()?);
-        logged.batch.push(
-            row.get_str("caller").ok()?,
-            id,
-            row.get_str("voter").ok(),
-            values,
-        );
+        let (tenant, voter) = (row.get_str("caller").ok()?, row.get_str("voter").ok());
+        logged
+            .batch
+            .push(tenant, id, voter, values.map(decode_value));
 
         let is_over_limit = row.get("over_limit").ok()?.is_some();
         logged.verdicts.push(if is_over_limit {

@@ -43,18 +43,15 @@ impl Questions {
         {
             let mut waiting = self.0.lock();
             if waiting.questions.len() >= MAX_QUESTIONS {
-                return Err(Error(
-                    "too many phones are waiting for their receipts".to_owned(),
-                ));
+                return Err(Error("too many phones are waiting".to_owned()));
             }
             waiting.questions.push((question, sender));
             if !std::mem::replace(&mut waiting.has_task, true) {
                 tokio::spawn(answer_all(log.clone()));
             }
         }
-        answer
-            .await
-            .map_err(|_| Error("the process stops".to_owned()))?
+        let answered = answer.await;
+        answered.map_err(|_| Error("the process stops".to_owned()))?
     }
 
     /// Takes the oldest questions. The task must end if there are none.
@@ -77,12 +74,8 @@ async fn answer_all(log: MongoBallots) {
         let found = log.run_operation("query", find_decided(&log.0, ids)).await;
         for (id, sender) in questions {
             // The phone may have gone.
-            let _ = sender.send(
-                found
-                    .as_ref()
-                    .map(|rows| rows.get(&id).cloned())
-                    .map_err(Error::clone),
-            );
+            let row = found.as_ref().map(|rows| rows.get(&id).cloned());
+            let _ = sender.send(row.map_err(Error::clone));
         }
         tokio::time::sleep(GATHER_TIME).await;
     }
@@ -101,11 +94,8 @@ async fn find_decided(
         }
     }
 
-    let buckets = read_buckets(
-        store,
-        searches.iter().map(|(name, _)| name.clone()).collect(),
-    )
-    .await?;
+    let names = searches.iter().map(|(name, _)| name.clone()).collect();
+    let buckets = read_buckets(store, names).await?;
     let mut batches = BTreeSet::new();
     for (name, search) in &searches {
         if let Some(bucket) = buckets.get(name) {
@@ -117,7 +107,7 @@ async fn find_decided(
     if batches.is_empty() {
         return Ok(found);
     }
-    visit_batches(store, batches.into_iter(), |logged| {
+    visit_batches(store, batches, |logged| {
         let batch = &logged.batch;
         for (ballot, verdict) in batch.ballots.iter().zip(logged.verdicts) {
             let question = (batch.header.contest.clone(), ballot.id.to_string());

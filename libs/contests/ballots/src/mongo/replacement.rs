@@ -14,7 +14,9 @@ use mongodb::bson::{Document, doc};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::{Store, WRITE_INTERVAL, erasure, indexes, sums::CachedSums, to_binary, upgrade};
+use super::{
+    Store, WRITE_INTERVAL, erasure, fields::to_binary, indexes, sums::CachedSums, upgrade,
+};
 use crate::Error;
 
 /// Interval at which a process that has a witness also checks the indexes.
@@ -51,8 +53,8 @@ impl Store {
         let Some((contest, batch)) = witness else {
             return Ok(true);
         };
-        self.check_witness(memory, contest, doc! { "_id": to_binary(*batch) }, None)
-            .await
+        let entry = doc! { "_id": to_binary(*batch) };
+        self.check_witness(memory, contest, entry, None).await
     }
 
     /// Returns true if an entry of a round matches, or the round is deleted. Otherwise, begins a new memory and creates the indexes.
@@ -63,11 +65,7 @@ impl Store {
         witness: Document,
         order: Option<Document>,
     ) -> Result<bool, Error> {
-        let mut find = self
-            .collections()
-            .ledger
-            .find_one(witness)
-            .projection(doc! { "_id": 1 });
+        let mut find = self.ledger.find_one(witness).projection(doc! { "_id": 1 });
         if let Some(order) = order {
             find = find.sort(order);
         }
@@ -119,20 +117,13 @@ pub(super) async fn check_for_replacement(store: &Store) -> Result<(), Error> {
     store.restore_indexes().await?;
     let memory = store.memory();
     let last_written = memory.last_written.lock().clone();
-    let is_writing = memory
-        .written_at
-        .lock()
-        .is_some_and(|at| at.elapsed() < WRITE_INTERVAL);
+    let is_writing = is_within(&memory.written_at, WRITE_INTERVAL);
     if !is_writing && !store.check_batch(&memory, last_written.as_ref()).await? {
         return Ok(());
     }
 
     // A process that has written nothing has no witness.
-    let is_recent = memory
-        .indexes_checked_at
-        .lock()
-        .is_some_and(|at| at.elapsed() < INDEX_CHECK_INTERVAL);
-    if last_written.is_some() && is_recent {
+    if last_written.is_some() && is_within(&memory.indexes_checked_at, INDEX_CHECK_INTERVAL) {
         return Ok(());
     }
 
@@ -143,4 +134,8 @@ pub(super) async fn check_for_replacement(store: &Store) -> Result<(), Error> {
         store.restore_indexes().await?;
     }
     Ok(())
+}
+
+fn is_within(last: &Mutex<Option<Instant>>, time: Duration) -> bool {
+    last.lock().is_some_and(|at| at.elapsed() < time)
 }

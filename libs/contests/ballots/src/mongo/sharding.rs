@@ -20,28 +20,19 @@ const UNAUTHORIZED: i32 = 13;
 
 /// Checks the collections of a sharded cluster; other deployments pass.
 pub(super) async fn check_sharding(database: &Database) -> Result<(), ConnectError> {
-    let hello = database
-        .run_command(doc! { "hello": 1 })
-        .await
-        .map_err(ConnectError::from_driver)?;
+    let hello = database.run_command(doc! { "hello": 1 }).await?;
     if hello.get_str("msg").ok() != Some("isdbgrid") {
         return Ok(());
     }
-    let names = SHARDABLE
-        .iter()
-        .chain(&UNSHARDABLE)
-        .map(|name| format!("{}.{name}", database.name()));
+    let names = SHARDABLE.iter().chain(&UNSHARDABLE);
+    let names = Vec::from_iter(names.map(|name| format!("{}.{name}", database.name())));
     let config = database
         .client()
         .database("config")
-        .collection::<Document>("collections");
+        .collection("collections");
     let found = async {
-        let wanted = doc! { "_id": { "$in": names.collect::<Vec<_>>() } };
-        config
-            .find(wanted)
-            .await?
-            .try_collect::<Vec<Document>>()
-            .await
+        let rows = config.find(doc! { "_id": { "$in": names } }).await?;
+        rows.try_collect::<Vec<Document>>().await
     };
     let found = found
         .await
@@ -50,7 +41,7 @@ pub(super) async fn check_sharding(database: &Database) -> Result<(), ConnectErr
                 "this user may not read which shard keys the collections have; grant it the role \
              {{ role: \"read\", db: \"config\" }} ({error})"
             )),
-            _ => ConnectError::from_driver(error),
+            _ => error.into(),
         })?;
     check_collections(database.name(), &found).map_err(ConnectError::Sharding)
 }
@@ -65,8 +56,7 @@ fn check_collections(database: &str, collections: &[Document]) -> Result<(), Str
         }
         let namespace = collection.get_str("_id").unwrap_or_default();
         let name = namespace
-            .strip_prefix(database)
-            .and_then(|rest| rest.strip_prefix('.'))
+            .strip_prefix(&format!("{database}."))
             .unwrap_or(namespace);
         let key = collection.get_document("key").cloned().unwrap_or_default();
         if UNSHARDABLE.contains(&name) {

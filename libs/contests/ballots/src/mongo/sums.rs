@@ -6,11 +6,14 @@ use std::collections::HashMap;
 use contests::{EntryNumbers, audit::ProducerSummary, standings::Totals};
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
-use mongodb::bson::{Bson, Document, doc};
+use mongodb::bson::{Document, doc};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::{MAX_CONCURRENT_COMMANDS, Store, fields, invalid_field, to_binary, to_date, to_i64};
+use super::{
+    MAX_CONCURRENT_COMMANDS, Store,
+    fields::{read_number, read_time, to_binary, to_date, to_i64},
+};
 use crate::{Error, LedgerSums};
 
 /// Batch numbers summed per query, which takes a few hundredths of a second.
@@ -29,21 +32,17 @@ struct ContestSums {
 
 impl CachedSums {
     fn get(&self, contest: &str, producer: Uuid) -> ProducerSums {
-        self.0
-            .lock()
+        let all = self.0.lock();
+        let found = all
             .get(contest)
-            .and_then(|sums| sums.by_producer.get(&producer))
-            .cloned()
-            .unwrap_or_default()
+            .and_then(|of| of.by_producer.get(&producer));
+        found.cloned().unwrap_or_default()
     }
 
     fn store(&self, contest: &str, producer: Uuid, sums: &ProducerSums) {
-        self.0
-            .lock()
-            .entry(contest.to_owned())
-            .or_default()
-            .by_producer
-            .insert(producer, sums.clone());
+        let mut all = self.0.lock();
+        let of_contest = all.entry(contest.to_owned()).or_default();
+        of_contest.by_producer.insert(producer, sums.clone());
     }
 
     pub(super) fn forget(&self, contest: &str) {
@@ -55,15 +54,11 @@ impl CachedSums {
     }
 
     fn advance_witness(&self, contest: &str) {
-        let mut all = self.0.lock();
-        let Some(sums) = all.get_mut(contest) else {
-            return;
-        };
-        let summed = sums
-            .by_producer
-            .iter()
-            .filter(|(_, sums)| sums.totals.batches > 0);
-        sums.witness = summed.map(|(producer, sums)| (sums.added, *producer)).max();
+        if let Some(sums) = self.0.lock().get_mut(contest) {
+            let all = sums.by_producer.iter();
+            let summed = all.filter(|(_, sums)| sums.totals.batches > 0);
+            sums.witness = summed.map(|(producer, sums)| (sums.added, *producer)).max();
+        }
     }
 }
 
@@ -87,11 +82,7 @@ struct ProducerSums {
 impl ProducerSums {
     /// Adds the sums of entries with higher batch numbers.
     fn add_later(&self, later: &Self) -> Self {
-        let latest = if later.highest > self.highest {
-            later
-        } else {
-            self
-        };
+        let latest = std::cmp::max_by_key(later, self, |sums| sums.highest);
         let mut totals = self.totals;
         totals.merge(&later.totals);
         Self {
@@ -101,9 +92,7 @@ impl ProducerSums {
             cumulative: self.cumulative.max(later.cumulative),
             newest: self.newest.max(later.newest),
             added: self.added.max(later.added),
-            highest: latest.highest,
-            last: latest.last,
-            beat: latest.beat,
+            ..*latest
         }
     }
 
@@ -115,30 +104,24 @@ impl ProducerSums {
     fn from_document(row: &Document) -> Result<Self, Error> {
         Ok(Self {
             totals: Totals {
-                batches: fields::read_number(row, "entries")?,
-                counted: fields::read_number(row, "counted")?,
-                duplicate: fields::read_number(row, "duplicate")?,
-                conflicting: fields::read_number(row, "conflicting")?,
-                over_limit: fields::read_number(row, "over_limit")?,
-                dead: fields::read_number(row, "dead")?,
+                batches: read_number(row, "entries")?,
+                counted: read_number(row, "counted")?,
+                duplicate: read_number(row, "duplicate")?,
+                conflicting: read_number(row, "conflicting")?,
+                over_limit: read_number(row, "over_limit")?,
+                dead: read_number(row, "dead")?,
                 ..Totals::default()
             },
-            ballots: fields::read_number(row, "ballots")?,
-            confirmed: fields::read_number(row, "confirmed")?,
-            cumulative: fields::read_number(row, "cumulative")?,
-            newest: fields::read_time(row, "newest")?,
-            added: fields::read_time(row, "added")?,
-            highest: fields::read_number(row, "highest")?,
-            last: row.get_bool("last").map_err(|_| invalid_field("last"))?,
-            beat: fields::read_number(row, "newest_ballots")? == 0,
+            ballots: read_number(row, "ballots")?,
+            confirmed: read_number(row, "confirmed")?,
+            cumulative: read_number(row, "cumulative")?,
+            newest: read_time(row, "newest")?,
+            added: read_time(row, "added")?,
+            highest: read_number(row, "highest")?,
+            last: row.get_bool("last")?,
+            beat: read_number(row, "newest_ballots")? == 0,
         })
     }
-}
-
-/// Sums of one producer, in two parts.
-struct SummedProducer {
-    summary: ProducerSummary,
-    totals: Totals,
 }
 
 pub(super) async fn sum_ledger(store: &Store, contest: &str) -> Result<LedgerSums, Error> {
@@ -148,10 +131,8 @@ pub(super) async fn sum_ledger(store: &Store, contest: &str) -> Result<LedgerSum
         let sums = sum_producers(store, &memory.sums, contest).await?;
         if let Some((added, producer)) = witness {
             let entry = doc! { "contest": contest, "producer": to_binary(producer), "added": to_date(added) };
-            if !store
-                .check_witness(&memory, contest, entry, Some(order_newest_first()))
-                .await?
-            {
+            let order = Some(order_newest_first());
+            if !store.check_witness(&memory, contest, entry, order).await? {
                 continue;
             }
         }
@@ -172,10 +153,10 @@ pub(super) async fn list_numbers(store: &Store, contest: &str) -> Result<EntryNu
         let without_gaps = store.memory().sums.get(contest, producer).highest;
         numbers.insert(producer, 1..=without_gaps);
         let later = number_range(contest, producer, without_gaps, None);
-        let find = store.collections().ledger.find(later);
+        let find = store.ledger.find(later);
         let mut rows = find.projection(doc! { "_id": 0, "number": 1 }).await?;
         while let Some(row) = rows.try_next().await? {
-            let number = fields::read_number(&row, "number")?;
+            let number = read_number(&row, "number")?;
             numbers.insert(producer, number..=number);
         }
     }
@@ -188,13 +169,12 @@ pub(super) async fn sum_ballots_up_to(
     producer: Uuid,
     number: u64,
 ) -> Result<u64, Error> {
-    let cached =
-        Some(store.memory().sums.get(contest, producer)).filter(|sums| sums.highest <= number);
-    let cached = cached.unwrap_or_default();
-    Ok(cached.ballots
-        + sum_range(store, contest, producer, cached.highest, Some(number))
-            .await?
-            .ballots)
+    let mut cached = store.memory().sums.get(contest, producer);
+    if cached.highest > number {
+        cached = ProducerSums::default();
+    }
+    let rest = sum_range(store, contest, producer, cached.highest, Some(number)).await?;
+    Ok(cached.ballots + rest.ballots)
 }
 
 fn order_newest_first() -> Document {
@@ -206,63 +186,54 @@ async fn sum_producers(
     cache: &CachedSums,
     contest: &str,
 ) -> Result<LedgerSums, Error> {
-    let ledger = &store.collections().ledger;
-    let mut producers = Vec::new();
-    for producer in ledger
-        .distinct("producer", doc! { "contest": contest })
-        .await?
-    {
-        let Bson::Binary(id) = producer else {
-            return Err(invalid_field("producer"));
-        };
-        producers.push(Uuid::from_slice(&id.bytes).map_err(|_| invalid_field("producer"))?);
-    }
+    let of_contest = doc! { "contest": contest };
+    let producers = store.ledger.list_ids("producer", of_contest).await?;
+    let mut summed = stream::iter(producers)
+        .map(|producer| sum_producer(store, cache, contest, producer))
+        .buffered(MAX_CONCURRENT_COMMANDS);
 
-    let summaries = producers
-        .into_iter()
-        .map(|producer| sum_producer(store, cache, contest, producer));
-    let found: Vec<Option<SummedProducer>> = stream::iter(summaries)
-        .buffered(MAX_CONCURRENT_COMMANDS)
-        .try_collect()
-        .await?;
-    let mut snapshot = LedgerSums::default();
-    for SummedProducer { summary, totals } in found.into_iter().flatten() {
-        snapshot.producers.push(summary);
-        snapshot.totals.merge(&totals);
+    let mut sums = LedgerSums::default();
+    while let Some((summary, totals)) = summed.try_next().await? {
+        if summary.entries > 0 {
+            sums.producers.push(summary);
+            sums.totals.merge(&totals);
+        }
     }
-    snapshot
-        .producers
-        .sort_unstable_by_key(|summary| summary.producer);
-    Ok(snapshot)
+    Ok(sums)
 }
 
-/// Sums up one producer; `None` if it has no entries.
+/// Sums up one producer.
 async fn sum_producer(
     store: &Store,
     cache: &CachedSums,
     contest: &str,
     producer: Uuid,
-) -> Result<Option<SummedProducer>, Error> {
+) -> Result<(ProducerSummary, Totals), Error> {
     let all = sum_all_entries(store, cache, contest, producer).await?;
-    if all.totals.batches == 0 {
-        return Ok(None);
-    }
+
+    // With gaps, the entries are counted after the sums were read. An entry that is written in between may be missing in
+    // the sums, but not in this count, so the audit does not call it lost.
+    let entries_confirmed = if all.has_no_gaps() {
+        all.confirmed.min(all.highest)
+    } else {
+        let from = cache.get(contest, producer).highest.min(all.confirmed);
+        let later = number_range(contest, producer, from, Some(all.confirmed));
+        from + store.ledger.count_documents(later).await?
+    };
+
     let summary = ProducerSummary {
         producer,
         entries: all.totals.batches,
         highest: all.highest,
         confirmed: all.confirmed,
-        entries_confirmed: count_confirmed_entries(store, cache, contest, producer, &all).await?,
+        entries_confirmed,
         cumulative: all.cumulative,
         ballots: all.ballots,
         last: all.last,
         beat: all.beat,
         newest: all.newest,
     };
-    Ok(Some(SummedProducer {
-        summary,
-        totals: all.totals,
-    }))
+    Ok((summary, all.totals))
 }
 
 /// Sums up all entries of a producer, starting from the cached sums.
@@ -290,24 +261,6 @@ async fn sum_all_entries(
         return Ok(all);
     }
     Ok(sums)
-}
-
-/// Counts the entries up to batch number `confirmed`. Without gaps, all numbers up to the highest exist. Otherwise, a
-/// query counts them. It runs after the sums were read. An entry that is written in between may be missing in the sums,
-/// but not in this count, so the audit does not call it lost.
-async fn count_confirmed_entries(
-    store: &Store,
-    cache: &CachedSums,
-    contest: &str,
-    producer: Uuid,
-    all: &ProducerSums,
-) -> Result<u64, Error> {
-    if all.has_no_gaps() {
-        return Ok(all.confirmed.min(all.highest));
-    }
-    let from = cache.get(contest, producer).highest.min(all.confirmed);
-    let counted = number_range(contest, producer, from, Some(all.confirmed));
-    Ok(from + store.collections().ledger.count_documents(counted).await?)
 }
 
 fn number_range(contest: &str, producer: Uuid, above: u64, up_to: Option<u64>) -> Document {
@@ -348,7 +301,7 @@ async fn sum_range(
             "dead": sum("dead"),
         } },
     ];
-    let mut rows = store.collections().ledger.aggregate(steps).await?;
+    let mut rows = store.ledger.aggregate(steps).await?;
     match rows.try_next().await? {
         Some(row) => ProducerSums::from_document(&row),
         None => Ok(ProducerSums::default()),

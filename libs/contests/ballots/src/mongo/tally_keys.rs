@@ -1,97 +1,67 @@
 //! Registers the keys of a tally. A document has the keys of one call, and the number of the first one in its `_id`.
 //! Only a caller that knows all earlier keys has a free number, so no key is registered twice.
 
-use futures::{TryStreamExt, future::BoxFuture};
-use mongodb::bson::{Binary, Bson, Document, doc, spec::BinarySubtype};
+use async_trait::async_trait;
+use futures::TryStreamExt;
+use mongodb::bson::{doc, rawdoc};
 
-use super::{Store, commands::to_raw, invalid_field};
-use crate::{Error, KeyDigest};
+use super::{MongoBallots, Store, fields::to_bytes};
+use crate::{Error, KeyDigest, KeyRegistry};
 
 /// Most keys in one document, which then has 1.6 MB.
 const MAX_DOCUMENT_KEYS: usize = 100_000;
 
-/// Returns the `_id` of a numbered key. Padded, so that text order equals numeric order.
-fn key_id(contest: &str, tally: &str, number: usize) -> String {
-    format!("{contest}/{tally}/{number:08}")
-}
-
-/// Returns the value of the field `key`, which is unique: it contains the tally and the digest of the tally's key.
-fn unique_key(contest: &str, tally: &str, digest: KeyDigest) -> Document {
-    let bytes = Binary {
-        subtype: BinarySubtype::Generic,
-        bytes: digest.0.to_vec(),
-    };
-    doc! { "tally": format!("{contest}/{tally}"), "digest": bytes }
-}
-
-pub(super) async fn has_keys(store: &Store, contest: &str, tally: &str) -> Result<bool, Error> {
-    Ok(store
-        .collections()
-        .keys
-        .find_one(doc! { "_id": key_id(contest, tally, 0) })
-        .await?
-        .is_some())
-}
-
-pub(super) fn register_keys<'a>(
-    store: &'a Store,
-    contest: &'a str,
-    tally: &'a str,
-    from: usize,
-    keys: &'a [KeyDigest],
-) -> BoxFuture<'a, Result<Vec<KeyDigest>, Error>> {
-    Box::pin(async move {
+#[async_trait]
+impl KeyRegistry for MongoBallots {
+    async fn register_keys(
+        &self,
+        contest: &str,
+        tally: &str,
+        from: usize,
+        keys: &[KeyDigest],
+    ) -> Result<Vec<KeyDigest>, Error> {
+        let name = &format!("{contest}/{tally}");
         let keys = &keys[..keys.len().min(MAX_DOCUMENT_KEYS)];
-        let [first, further @ ..] = keys else {
-            return list_keys_from(store, contest, tally, from).await;
+        let work = async {
+            if let [first, further @ ..] = keys {
+                // The field `key` is unique.
+                let key = rawdoc! { "tally": name.as_str(), "digest": to_bytes(first.0.to_vec()) };
+                let further = to_bytes(further.iter().flat_map(|digest| digest.0).collect());
+                let row = rawdoc! { "_id": name_key(name, from), "key": key, "further": further };
+                if self.0.keys.insert_new(&[row]).await?.is_empty() {
+                    // The next call returns the keys that other processes have registered since.
+                    return Ok(keys.to_vec());
+                }
+            }
+            list_keys_from(&self.0, name, from).await
         };
+        self.run_operation("places", work).await
+    }
 
-        let further = Binary {
-            subtype: BinarySubtype::Generic,
-            bytes: further.iter().flat_map(|digest| digest.0).collect(),
-        };
-        let key = unique_key(contest, tally, *first);
-        let row = doc! { "_id": key_id(contest, tally, from), "key": key, "further": further };
-        let rows = [to_raw(&row)?];
-        if !store.collections().keys.insert_in_order(&rows).await? {
-            return list_keys_from(store, contest, tally, from).await;
-        }
+    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
+        let first = doc! { "_id": name_key(&format!("{contest}/{tally}"), 0) };
+        let work = async { Ok(self.0.keys.find_one(first).await?.is_some()) };
+        self.run_operation("places", work).await
+    }
+}
 
-        // All keys are new. The next call returns those that other processes have registered since.
-        Ok(keys.to_vec())
-    })
+/// Returns the `_id` of a numbered key. Padded, so that text order equals numeric order.
+fn name_key(tally: &str, number: usize) -> String {
+    format!("{tally}/{number:08}")
 }
 
 /// Returns the registered keys from the number `from` on.
-async fn list_keys_from(
-    store: &Store,
-    contest: &str,
-    tally: &str,
-    from: usize,
-) -> Result<Vec<KeyDigest>, Error> {
+async fn list_keys_from(store: &Store, tally: &str, from: usize) -> Result<Vec<KeyDigest>, Error> {
     // `:` sorts directly after the digits.
-    let all = doc! { "$gte": key_id(contest, tally, from), "$lt": format!("{contest}/{tally}/:") };
-    let mut rows = store
-        .collections()
-        .keys
-        .find(doc! { "_id": all })
-        .sort(doc! { "_id": 1 })
-        .await?;
+    let later = doc! { "_id": { "$gte": name_key(tally, from), "$lt": format!("{tally}/:") } };
+    let mut rows = store.keys.find(later).sort(doc! { "_id": 1 }).await?;
+
     let mut keys = Vec::new();
     while let Some(row) = rows.try_next().await? {
-        let digest = row
-            .get_document("key")
-            .ok()
-            .and_then(|key| key.get("digest"));
-        let Some(Bson::Binary(digest)) = digest else {
-            return Err(invalid_field("key"));
-        };
-
+        let first = row.get_document("key")?.get_binary_generic("digest")?;
         // Formats up to 7 have one key per document.
-        let further = row
-            .get_binary_generic("further")
-            .map_or(&[][..], Vec::as_slice);
-        for bytes in [&digest.bytes, further] {
+        let further = row.get_binary_generic("further").ok();
+        for bytes in [first].into_iter().chain(further) {
             keys.extend(bytes.as_chunks().0.iter().copied().map(KeyDigest));
         }
     }

@@ -11,10 +11,11 @@ use uuid::Uuid;
 
 use super::{
     ConnectError, MAX_COMMAND_DOCUMENTS, Store,
-    fields::read_uuid,
+    commands::read_all,
+    fields::{read_uuid, to_binary},
     indexes,
     migration::{self, has_collection},
-    to_binary, view,
+    view,
 };
 use crate::Error;
 
@@ -26,52 +27,28 @@ const NAMESPACE_EXISTS: i32 = 48;
 /// Creates indexes and the view, and leaves the log of an older format to [`migration`].
 pub(super) async fn prepare_database(store: &Store) -> std::result::Result<(), ConnectError> {
     // In this order, because no batch is logged before the old log has another name.
-    let has_batches = store
-        .collections()
-        .batches
-        .find_one(doc! {})
-        .await
-        .map_err(ConnectError::from_driver)?
-        .is_some();
-    if has_collection(store, BALLOTS)
-        .await
-        .map_err(ConnectError::from_driver)?
-    {
+    let has_batches = store.batches.find_one(doc! {}).await?.is_some();
+    if has_collection(store, BALLOTS).await? {
         if has_batches {
             return Err(ConnectError::MixedFormats);
         }
-        rename_old_log(store)
-            .await
-            .map_err(ConnectError::from_driver)?;
+        rename_old_log(store).await?;
     }
 
-    number_supplements(store)
-        .await
-        .map_err(|error| ConnectError::Unreachable(error.0))?;
-    create_collections(store)
-        .await
-        .map_err(ConnectError::from_driver)?;
-    indexes::create_indexes(store)
-        .await
-        .map_err(ConnectError::from_driver)?;
-    migration::migrate_if_small(store)
-        .await
-        .map_err(|error| ConnectError::Unreachable(error.0))
+    number_supplements(store).await?;
+    create_collections(store).await?;
+    indexes::create_indexes(store).await?;
+    Ok(migration::migrate_if_small(store).await?)
 }
 
 async fn rename_old_log(store: &Store) -> Result<()> {
-    let all = store.collections();
     let command = doc! {
-        "renameCollection": format!("{}.{BALLOTS}", all.database.name()),
-        "to": all.old_ballots.untimed.namespace().to_string(),
+        "renameCollection": format!("{}.{BALLOTS}", store.database.name()),
+        "to": store.old_ballots.untimed.namespace().to_string(),
         "writeConcern": { "w": "majority" },
     };
-    let renamed = all
-        .database
-        .client()
-        .database("admin")
-        .run_command(command)
-        .await;
+    let admin = store.database.client().database("admin");
+    let renamed = admin.run_command(command).await;
 
     // Another process may have been faster.
     if has_collection(store, BALLOTS).await? {
@@ -81,31 +58,22 @@ async fn rename_old_log(store: &Store) -> Result<()> {
 }
 
 async fn create_collections(store: &Store) -> Result<()> {
-    let all = store.collections();
-    let has_old_log = has_collection(store, all.old_ballots.untimed.name()).await?;
+    let (database, old) = (&store.database, &store.old_ballots.untimed);
+    let has_old_log = has_collection(store, old.name()).await?;
     store.has_old_log.store(has_old_log, Ordering::Relaxed);
     if has_old_log {
         // This index deletes ballots by the `retention` under which they were cast, and not by the current one.
-        let _if_it_exists = all.old_ballots.untimed.drop_index("ends_1").await;
-        all.old_ballots
-            .untimed
-            .create_index(indexes::plain_index(indexes::order_log()))
-            .await?;
+        let _if_it_exists = old.drop_index("ends_1").await;
+        old.create_index(indexes::index_log()).await?;
     }
 
     // A dump lacks a collection that does not exist yet, so its restore would leave the later one.
-    for collection in [&all.ids, &all.seals] {
-        accept_existing(
-            all.database
-                .create_collection(collection.untimed.name())
-                .await,
-        )?;
+    for collection in [&store.ids, &store.seals] {
+        accept_existing(database.create_collection(collection.untimed.name()).await)?;
     }
 
-    let view = all
-        .database
-        .create_collection(BALLOTS)
-        .view_on(all.batches.untimed.name().to_owned());
+    let batches = store.batches.untimed.name().to_owned();
+    let view = database.create_collection(BALLOTS).view_on(batches);
     accept_existing(view.pipeline(view::build_pipeline()).await)
 }
 
@@ -118,32 +86,20 @@ fn accept_existing(created: Result<()>) -> Result<()> {
 
 /// Numbers the supplements of formats up to 7, which all have the same number. Every process gives them the same ones.
 async fn number_supplements(store: &Store) -> std::result::Result<(), Error> {
-    let all = store.collections();
-    let old = all
-        .contests
-        .find(doc! { "slots": { "$exists": true } })
-        .await?;
-    let contests: Vec<Document> = old.try_collect().await?;
+    let old = store.contests.find(doc! { "slots": { "$exists": true } });
+    let contests = read_all(old, |row| Ok(row.get_str("_id")?.to_owned())).await?;
     if !contests.is_empty() {
-        all.database
-            .collection::<Document>("producers")
-            .drop()
-            .await?;
-        let _if_it_exists = all
-            .ledger
-            .untimed
-            .drop_index("contest_1_mark_1_added_1")
-            .await;
+        let producers = store.database.collection::<Document>("producers");
+        producers.drop().await?;
+        let ledger = &store.ledger.untimed;
+        let _if_it_exists = ledger.drop_index("contest_1_mark_1_added_1").await;
     }
 
     for contest in contests {
-        let supplements =
-            doc! { "contest": contest.get("_id"), "producer": to_binary(Uuid::max()) };
-        let find = all.ledger.find(supplements).projection(doc! { "_id": 1 });
-        let mut chunks = find
-            .sort(doc! { "_id": 1 })
-            .await?
-            .try_chunks(MAX_COMMAND_DOCUMENTS);
+        let supplements = doc! { "contest": &contest, "producer": to_binary(Uuid::max()) };
+        let find = store.ledger.find(supplements).projection(doc! { "_id": 1 });
+        let rows = find.sort(doc! { "_id": 1 }).await?;
+        let mut chunks = rows.try_chunks(MAX_COMMAND_DOCUMENTS);
         let mut number = 0_i64;
         while let Some(chunk) = chunks.try_next().await.map_err(|failed| failed.1)? {
             let mut changes = Vec::new();
@@ -151,13 +107,12 @@ async fn number_supplements(store: &Store) -> std::result::Result<(), Error> {
                 number += 1;
                 changes.push(rawdoc! { "q": { "_id": to_binary(read_uuid(&row, "_id")?) }, "u": { "$set": { "number": number } } });
             }
-            all.ledger.update_each(&changes).await?;
+            store.ledger.update_each(&changes).await?;
         }
 
         let change = doc! { "$unset": { "slots": "", "swept": "" } };
-        all.contests
-            .update_one(doc! { "_id": contest.get("_id") }, change)
-            .await?;
+        let filter = doc! { "_id": contest };
+        store.contests.update_one(filter, change).await?;
     }
     Ok(())
 }

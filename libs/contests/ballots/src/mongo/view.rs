@@ -28,22 +28,18 @@ fn mark_if(verdict: &str) -> Bson {
 pub(super) fn build_pipeline() -> Vec<Document> {
     let mut columns = doc! { "ids": { "$split": ["$ids", " "] } };
     for name in ["requests", "callers", "voters", "verdicts", "positions"] {
-        columns.insert(
-            name,
-            expand_column(format!("${name}").into(), format!("$codes.{name}").into()),
-        );
+        let (values, codes) = (format!("${name}"), format!("$codes.{name}"));
+        columns.insert(name, expand_column(values.into(), codes.into()));
     }
 
     let pairs = bson!({ "$zip": { "inputs": [{ "$objectToArray": "$fields" }, { "$objectToArray": "$codes.fields" }] } });
-    let values = expand_column(
+    let (values, codes) = (
         bson!({ "$first": "$$pair.v" }),
         bson!({ "$last": "$$pair.v" }),
     );
-    let field = doc! { "k": { "$first": "$$pair.k" }, "v": values };
-    columns.insert(
-        "fields",
-        doc! { "$map": { "input": pairs, "as": "pair", "in": field } },
-    );
+    let field = doc! { "k": { "$first": "$$pair.k" }, "v": expand_column(values, codes) };
+    let fields = doc! { "$map": { "input": pairs, "as": "pair", "in": field } };
+    columns.insert("fields", fields);
 
     let fields = doc! { "$map": { "input": "$$fields", "as": "field", "in": { "k": "$$field.k", "v": pick_value("$$field.v") } } };
     let row = doc! {

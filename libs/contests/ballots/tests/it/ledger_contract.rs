@@ -118,7 +118,10 @@ pub async fn many_entries_are_read_completely(log: Store) {
         .expect("an answer");
     assert_eq!(all, entries);
 
-    let some = log.stream_numbered("c", entries[0].producer, 3..=590);
+    let some = log.stream_range(
+        "c",
+        ballots::EntryRange::Numbered(entries[0].producer, 3..=590),
+    );
     assert_eq!(
         some.try_collect::<Vec<_>>().await.expect("an answer"),
         entries[2..590]
@@ -305,7 +308,6 @@ async fn process_reports_are_kept_until_they_are_withdrawn() {
     let busy_since = |last| [("c".to_owned(), last)].into_iter().collect();
     let one = InFlightReport {
         process: Uuid::from_u128(1),
-        times_caught_up: 4,
         check: 9,
         busy_contests: busy_since(7),
         ..InFlightReport::default()
@@ -319,10 +321,7 @@ async fn process_reports_are_kept_until_they_are_withdrawn() {
         process: Uuid::from_u128(2),
         ..one.clone()
     };
-    let one = InFlightReport {
-        times_caught_up: 5,
-        ..one
-    };
+    let one = InFlightReport { check: 10, ..one };
     log.publish_report(&one).await.expect("an answer");
     log.publish_report(&two).await.expect("an answer");
     let mut all = log.list_reports().await.expect("an answer");

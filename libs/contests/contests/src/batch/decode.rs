@@ -43,7 +43,7 @@ impl<'a> Batch<'a> {
     pub fn renew_id(body: &[u8]) -> Result<Vec<u8>, DecodeError> {
         let mut cursor = Cursor(body);
         let mut header = read_header(&mut cursor)?;
-        let renewed = Uuid::new_v5(&header.batch, b"returned");
+        let renewed = super::renew_batch_id(header.batch);
         // An extracted part stays its own producer.
         if header.producer == header.batch {
             header.producer = renewed;

@@ -242,10 +242,6 @@ impl Bus for Stores {
         })
     }
 
-    fn has_read_until(&self, _: Instant) -> bool {
-        true
-    }
-
     async fn check_ready(&self) -> Result<(), BrokerError> {
         Ok(())
     }

@@ -17,7 +17,7 @@ fn a_queue_that_does_not_deliver_markers_gets_no_more_for_a_while() {
     };
     markers.undelivered.lock().insert(
         "votes-0".to_owned(),
-        UndeliveredMarkers {
+        SentMarkers {
             first: 5,
             sent: Instant::now(),
         },
@@ -27,7 +27,7 @@ fn a_queue_that_does_not_deliver_markers_gets_no_more_for_a_while() {
     let long_ago = Instant::now() - MAX_UNDELIVERED_TIME;
     markers.undelivered.lock().insert(
         "votes-0".to_owned(),
-        UndeliveredMarkers {
+        SentMarkers {
             first: 7,
             sent: long_ago,
         },

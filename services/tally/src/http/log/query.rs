@@ -30,15 +30,11 @@ pub(super) struct LogRequest {
 
 /// Returns true if the parameters ask for hidden fields.
 pub(super) fn asks_for_hidden(parameters: &[(String, String)]) -> Result<bool, HttpError> {
-    let Some((name, value)) = parameters
+    let last = parameters
         .iter()
-        .rfind(|(name, _)| name == HIDDEN_PARAMETER)
-    else {
-        return Ok(false);
-    };
-    value
-        .parse()
-        .map_err(|_| HttpError::invalid_parameter(name, "expected true or false"))
+        .rfind(|(name, _)| name == HIDDEN_PARAMETER);
+    let parsed = last.map_or(Ok(false), |(_, value)| value.parse());
+    parsed.map_err(|_| HttpError::invalid_parameter(HIDDEN_PARAMETER, "expected true or false"))
 }
 
 pub(super) fn parse_query(
@@ -54,9 +50,8 @@ pub(super) fn parse_query(
 
     for (name, value) in parameters {
         // `ID` and `Voter` are columns of a file, like the fields.
-        let common = COMMON_FIELDS
-            .into_iter()
-            .find(|common| name.eq_ignore_ascii_case(common));
+        let mut common = COMMON_FIELDS.into_iter();
+        let common = common.find(|common| name.eq_ignore_ascii_case(common));
         match common.unwrap_or(&name) {
             HIDDEN_PARAMETER => {}
             "since" | "until" | "cursor" if definition.is_secret() && !value.is_empty() => {
@@ -69,14 +64,10 @@ pub(super) fn parse_query(
             "until" => query.until = Some(parse_time(&name, &value)?),
             // An empty cursor stands for the first page.
             "cursor" => query.cursor = Some(value).filter(|cursor| !cursor.is_empty()),
-            "limit" => {
-                let limit = value
-                    .parse()
-                    .ok()
-                    .filter(|limit| (1..=MAX_LIMIT).contains(limit));
-                query.limit = limit
-                    .ok_or_else(|| HttpError::invalid_parameter(&name, "expected 1 to 1000"))?;
-            }
+            "limit" => match value.parse() {
+                Ok(limit @ 1..=MAX_LIMIT) => query.limit = limit,
+                _ => return Err(HttpError::invalid_parameter(&name, "expected 1 to 1000")),
+            },
             "verdict" => verdict = Some(parse_verdict(&name, &value)?),
             "outcome" if is_verdict(definition, &value) => {
                 verdict = Some(parse_verdict(&name, &value)?)
@@ -97,9 +88,7 @@ pub(super) fn parse_query(
                 let detail = format!("expected at most {MAX_FILTERS} filters by fields");
                 return Err(HttpError::invalid_parameter(&name, detail));
             }
-            _ => query
-                .fields
-                .push(parse_field_filter(definition, &name, &value)?),
+            _ => query.fields.push(parse_filter(definition, &name, &value)?),
         }
     }
 
@@ -123,46 +112,38 @@ pub(super) fn parse_query(
 /// Returns true if `outcome`, the earlier name of the parameter `verdict`, filters by verdict with this value, and not by
 /// the contest's field of that name.
 fn is_verdict(definition: &Definition, value: &str) -> bool {
-    let field = definition
-        .fields
-        .iter()
-        .find(|field| field.name == "outcome");
+    let field = definition.fields.iter().find(|one| one.name == "outcome");
     let is_own_value =
         field.is_some_and(|field| field.field_type.values().iter().any(|own| own == value));
     field.is_none() || (matches!(value, "counted" | "over_limit") && !is_own_value)
 }
 
 fn parse_round(name: &str, value: &str) -> Result<Round, HttpError> {
-    value
-        .parse::<Round>()
-        .map_err(|why| HttpError::invalid_parameter(name, why))
+    let parsed = value.parse::<Round>();
+    parsed.map_err(|why| HttpError::invalid_parameter(name, why))
 }
 
 fn parse_time(name: &str, value: &str) -> Result<Timestamp, HttpError> {
-    value.parse().map_err(|_| {
-        HttpError::invalid_parameter(name, "expected a time, for example 2026-11-01T00:00:00Z")
-    })
+    let expected = "expected a time, for example 2026-11-01T00:00:00Z";
+    value
+        .parse()
+        .map_err(|_| HttpError::invalid_parameter(name, expected))
 }
 
 fn parse_verdict(name: &str, value: &str) -> Result<LogVerdict, HttpError> {
-    LogVerdict::parse(value).ok_or_else(|| {
-        HttpError::invalid_parameter(
-            name,
-            "expected counted, over_limit, replaced, struck, late, strike or restore",
-        )
-    })
+    let expected = "expected counted, over_limit, replaced, struck, late, strike or restore";
+    LogVerdict::parse(value).ok_or_else(|| HttpError::invalid_parameter(name, expected))
 }
 
 /// Reads a filter. The field may be named like its column in a file.
-fn parse_field_filter(
+fn parse_filter(
     definition: &Definition,
     parameter: &str,
     value: &str,
 ) -> Result<FieldFilter, HttpError> {
     let name = parameter.strip_prefix(FIELD_PREFIX).unwrap_or(parameter);
-    let field = definition
-        .guess_position(name)
-        .map(|position| &definition.fields[position]);
+    let position = definition.guess_position(name);
+    let field = position.map(|position| &definition.fields[position]);
     let Some(field) = field.filter(|field| definition.shows_field(&field.name)) else {
         let voter = if definition.is_hidden("voter") {
             ""

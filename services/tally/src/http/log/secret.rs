@@ -8,7 +8,6 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use bootstrap::HttpError;
-use contests::api::BallotRow;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::sync::Semaphore;
 
@@ -47,11 +46,8 @@ pub(super) async fn list_anonymously(
             return Err(HttpError::invalid_parameter("limit", detail));
         }
         let busy = "too many long logs of secret votes are being read; try again in a moment";
-        permit = Some(
-            LONG_LOGS
-                .try_acquire()
-                .map_err(|_| HttpError::unavailable(busy))?,
-        );
+        let acquired = LONG_LOGS.try_acquire();
+        permit = Some(acquired.map_err(|_| HttpError::unavailable(busy))?);
     }
 
     let parts = stream::try_unfold(Some(sorter), |sorter| async move {
@@ -70,29 +66,19 @@ pub(super) async fn list_anonymously(
         let _permit = &permit;
         std::io::Error::other(error.detail().to_owned())
     });
-    let body = Body::from_stream(
-        parts
-            .map_ok(|part| part.map(Ok::<_, std::io::Error>))
-            .try_flatten(),
-    );
+    let parts = parts.map_ok(|part| part.map(Ok::<_, std::io::Error>));
+    let body = Body::from_stream(parts.try_flatten());
     Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())
 }
 
 impl BallotSorter {
     async fn add_page(&mut self) -> Result<(), HttpError> {
-        let page = self
-            .search
-            .read_page(&self.search.contest.definition)
-            .await?;
+        let definition = &self.search.contest.definition;
+        let page = self.search.read_page(definition).await?;
         self.search.query.cursor = page.next;
 
-        for ballot in page.ballots {
-            let mut anonymous = BallotRow {
-                id: None,
-                time: None,
-                ballot: None,
-                ..ballot
-            };
+        for mut anonymous in page.ballots {
+            (anonymous.id, anonymous.time, anonymous.ballot) = (None, None, None);
             if self.search.query.id.is_some() {
                 anonymous.fields.clear();
                 anonymous.removed.clear();
@@ -105,17 +91,12 @@ impl BallotSorter {
 
     /// Returns the JSON of a `LogPage` in parts.
     fn format_page(self) -> impl Iterator<Item = String> {
-        let ballots = self
-            .copies
-            .into_iter()
-            .flat_map(|(json, copies)| iter::repeat_n(json, copies));
-        let mut items = ballots.enumerate().map(|(position, json)| {
-            if position == 0 {
-                json
-            } else {
-                format!(",{json}")
-            }
-        });
+        let copies = self.copies.into_iter();
+        let ballots = copies.flat_map(|(json, copies)| iter::repeat_n(json, copies));
+        let separators = iter::once("").chain(iter::repeat(","));
+        let mut items = separators
+            .zip(ballots)
+            .map(|(before, json)| before.to_owned() + &json);
         let parts = iter::from_fn(move || {
             let part: String = items.by_ref().take(BALLOTS_PER_PART).collect();
             (!part.is_empty()).then_some(part)

@@ -51,20 +51,14 @@ impl<S: Send + Sync> FromRequestParts<S> for StandingsQuery {
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, HttpError> {
         let Query(pairs) = Query::<Vec<(String, String)>>::from_request_parts(parts, state).await?;
-        let key = pairs
-            .into_iter()
-            .filter(|(name, _)| name == KEY)
-            .map(|(_, value)| value)
-            .collect();
+        let keys = pairs.into_iter().filter(|(name, _)| name == KEY);
+        let key = keys.map(|(_, value)| value).collect();
 
         let pairs = parts.uri.query().unwrap_or_default().split('&');
-        let others: Vec<&str> = pairs
-            .filter(|pair| pair.split('=').next() != Some(KEY))
-            .collect();
+        let others = Vec::from_iter(pairs.filter(|pair| pair.split('=').next() != Some(KEY)));
         let mut parts = parts.clone();
-        parts.uri = format!("/?{}", others.join("&"))
-            .parse()
-            .expect("it is a part of a valid query");
+        let uri = format!("/?{}", others.join("&")).parse();
+        parts.uri = uri.expect("it is a part of a valid query");
         let Query(query) = Query::from_request_parts(&mut parts, state).await?;
 
         Ok(Self { key, ..query })
@@ -74,37 +68,24 @@ impl<S: Send + Sync> FromRequestParts<S> for StandingsQuery {
 impl StandingsQuery {
     pub(super) fn check_limits(&self) -> Result<(), HttpError> {
         let has_key = !self.key.is_empty();
-        let (name, message) = if self
-            .top
-            .is_some_and(|top| !(1..=MAX_REQUESTED_ROWS).contains(&top))
-        {
-            ("top", format!("expected 1 to {MAX_REQUESTED_ROWS}"))
-        } else if self
-            .neighbors
-            .is_some_and(|neighbors| neighbors > MAX_NEIGHBORS || !has_key)
-        {
-            (
-                "neighbors",
-                format!("expected 0 to {MAX_NEIGHBORS}, together with `key`"),
-            )
-        } else if has_key && (self.top.is_some() || self.offset.is_some()) {
-            (
-                KEY,
-                "not with `top` or `offset`; `neighbors` sets the number of rows".to_owned(),
-            )
-        } else if self
-            .key
-            .iter()
-            .any(|value| value.chars().count() > MAX_TEXT_LENGTH)
-        {
-            (
-                KEY,
-                format!("expected at most {MAX_TEXT_LENGTH} characters"),
-            )
-        } else {
-            return Ok(());
-        };
-        Err(HttpError::invalid_parameter(name, message))
+        let refuse = |name, detail: &str| Err(HttpError::invalid_parameter(name, detail));
+
+        if self.top == Some(0) || self.top > Some(MAX_REQUESTED_ROWS) {
+            return refuse("top", &format!("expected 1 to {MAX_REQUESTED_ROWS}"));
+        }
+        if self.neighbors > Some(MAX_NEIGHBORS) || (self.neighbors.is_some() && !has_key) {
+            let detail = format!("expected 0 to {MAX_NEIGHBORS}, together with `key`");
+            return refuse("neighbors", &detail);
+        }
+        if has_key && (self.top.is_some() || self.offset.is_some()) {
+            let detail = "not with `top` or `offset`; `neighbors` sets the number of rows";
+            return refuse(KEY, detail);
+        }
+        if self.key.iter().map(|value| value.chars().count()).max() > Some(MAX_TEXT_LENGTH) {
+            let detail = format!("expected at most {MAX_TEXT_LENGTH} characters");
+            return refuse(KEY, &detail);
+        }
+        Ok(())
     }
 
     /// Returns the filter for a contest. A key without a tally is one of the board.
@@ -112,15 +93,10 @@ impl StandingsQuery {
         &'a self,
         definition: &'a Definition,
     ) -> Result<StandingsFilter<'a>, HttpError> {
-        let tally = match self.tally.as_deref() {
-            Some(name) => {
-                let found = definition.find_tally(name);
-                Some(found.ok_or_else(|| {
-                    HttpError::not_found(format!("the contest has no tally `{name}`"))
-                })?)
-            }
-            None => None,
-        };
+        let name = self.tally.as_ref();
+        let name = name.unwrap_or(&definition.tallies[definition.board].name);
+        let missing = || HttpError::not_found(format!("the contest has no tally `{name}`"));
+        let tally = definition.find_tally(name).ok_or_else(missing)?;
 
         if self.key.is_empty() {
             let offset = self.offset.unwrap_or(0) as usize;
@@ -132,18 +108,10 @@ impl StandingsQuery {
             });
         }
 
-        let tally = tally.unwrap_or(&definition.tallies[definition.board]);
         if self.key.len() != tally.by.len() {
-            let fields: Vec<&str> = definition
-                .list_key_fields(tally)
-                .iter()
-                .map(|field| &*field.name)
-                .collect();
-            let message = format!(
-                "expected one for each field of the tally `{}`: {}",
-                tally.name,
-                fields.join(", ")
-            );
+            let fields = definition.list_key_fields(tally);
+            let fields = Vec::from_iter(fields.iter().map(|field| &*field.name)).join(", ");
+            let message = format!("expected one for each field of the tally `{name}`: {fields}");
             return Err(HttpError::invalid_parameter(KEY, message));
         }
 

@@ -62,15 +62,6 @@ struct StandingsStream {
     token_checked: Instant,
 }
 
-/// The newest standings, as far as they can be read.
-enum CurrentStandings {
-    Known(Arc<EncodedStandings>),
-    /// A store does not answer.
-    Unavailable,
-    /// The contest no longer exists.
-    Gone,
-}
-
 /// Returns a stream of the requested standings, starting with `first`.
 pub(super) fn stream_standings(
     streams: Arc<SharedStreams>,
@@ -98,10 +89,12 @@ impl StandingsStream {
     /// stops, the contest no longer exists, or the token may no longer read it.
     async fn wait_for_next(&mut self) -> Option<Arc<EncodedStandings>> {
         loop {
-            let newest = match self.read_current().await {
-                CurrentStandings::Known(body) => Some(body),
-                CurrentStandings::Unavailable => None,
-                CurrentStandings::Gone => return None,
+            let newest = match &mut self.shared {
+                Some(standings) => Some(standings.borrow_and_update().clone()),
+                None => match self.streams.cache.encode_standings(&self.request).await {
+                    Err(error) if error.status() == StatusCode::SERVICE_UNAVAILABLE => None,
+                    encoded => Some(encoded.ok()?),
+                },
             };
 
             if self.token.is_some() && self.token_checked.elapsed() >= TOKEN_CHECK_INTERVAL {
@@ -134,24 +127,11 @@ impl StandingsStream {
             .ok()?;
         caller.require_contest_reader().ok()?;
 
-        let definitions = &self.streams.cache.definitions;
+        let definitions = &self.streams.cache.reader.definitions;
         match find_readable(definitions, &caller, &self.request.contest).await {
             Ok((_, role)) => (role == self.request.role).then_some(()),
             // No new standings can be made meanwhile, either.
             Err(error) => (error.status() == StatusCode::SERVICE_UNAVAILABLE).then_some(()),
-        }
-    }
-
-    async fn read_current(&mut self) -> CurrentStandings {
-        if let Some(standings) = &mut self.shared {
-            return CurrentStandings::Known(standings.borrow_and_update().clone());
-        }
-        match self.streams.cache.encode_standings(&self.request).await {
-            Ok(body) => CurrentStandings::Known(body),
-            Err(error) if error.status() == StatusCode::SERVICE_UNAVAILABLE => {
-                CurrentStandings::Unavailable
-            }
-            Err(_) => CurrentStandings::Gone,
         }
     }
 
@@ -204,10 +184,7 @@ impl SharedStreams {
             return Some(sender.subscribe());
         }
 
-        let total: usize = streamed
-            .values()
-            .map(|sender| sender.borrow().event.len())
-            .sum();
+        let total: usize = streamed.values().map(|one| one.borrow().event.len()).sum();
         if streamed.len() >= MAX_SHARED_PARTS || total + first.event.len() > MAX_SHARED_BYTES {
             return None;
         }

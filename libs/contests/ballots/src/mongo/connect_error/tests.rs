@@ -10,7 +10,7 @@ fn command_error(code: i32, name: &str, message: &str) -> Error {
 #[test]
 fn an_error_of_the_server_is_reported_in_its_own_words() {
     let message = "createIndexes: the option 'sparse' is not supported";
-    let refused = ConnectError::from_driver(command_error(238, "NotImplemented", message));
+    let refused = ConnectError::from(command_error(238, "NotImplemented", message));
     assert!(matches!(refused, ConnectError::Refused(_)), "{refused}");
     let said = refused.to_string();
     assert!(
@@ -21,7 +21,7 @@ fn an_error_of_the_server_is_reported_in_its_own_words() {
 
 #[test]
 fn an_election_is_a_temporary_failure() {
-    let failure = ConnectError::from_driver(command_error(
+    let failure = ConnectError::from(command_error(
         189,
         "PrimarySteppedDown",
         "an election is running",

@@ -135,17 +135,23 @@ impl Auditor {
 
         let counted = Instant::now();
         let result = self.find_result(contest).await;
-        let evidence = match result {
-            Some(_) => Evidence::Final,
-            None => self.prove(contest, asked.unwrap_or(counted)).await,
+        let is_final = result.is_some();
+        let evidence = if is_final {
+            Evidence::Final
+        } else {
+            self.prove(contest, asked.unwrap_or(counted)).await
         };
-        let mut audited = self.audit_ledger(contest, evidence, accepted).await?;
+        let mut audited = self
+            .audit_ledger(contest, evidence, is_final, accepted)
+            .await?;
 
-        let is_fresh = asked.is_none() && result.is_none();
+        let is_fresh = asked.is_none() && !is_final;
         if audited.is_proven && !is_fresh && audited.audit.count_unaccepted_loss() > 0 {
             // The counts may include ballots that were accepted after this evidence.
             let evidence = self.prove(contest, counted).await;
-            audited = self.audit_ledger(contest, evidence, accepted).await?;
+            audited = self
+                .audit_ledger(contest, evidence, is_final, accepted)
+                .await?;
         }
 
         // A loss that the result names was accepted after this audit read the records.
@@ -197,10 +203,10 @@ impl Auditor {
         &self,
         contest: &str,
         evidence: Evidence,
+        is_final: bool,
         accepted: &AcceptedBallots,
     ) -> Result<TimedAudit, StoreError> {
         let earlier = self.find_latest_audit(contest);
-        let is_final = matches!(evidence, Evidence::Final);
         let began = Instant::now();
         let now = Timestamp::now();
         let replacements = self.ballots.count_replacements();

@@ -101,24 +101,30 @@ impl BatchCounter {
         delivered: &[DeliveredBatch],
     ) -> Result<Vec<Result<(), CountError>>, StoreError> {
         let replacements = self.stores.ballots.count_replacements();
-        let delivered = &self.renew_given_up(delivered.to_vec()).await?;
+        let old = Timestamp::now() - lost_batches::MIN_AGE;
+        let delivered = &self.renew_given_up(delivered.to_vec(), old).await?;
         let logged = self.log_ballots(delivered).await?;
         let entries: Vec<LedgerEntry> = logged.iter().flatten().cloned().collect();
 
         let stored = self.write_entries(&entries).await?;
-        // The ballots may have gone into the earlier database, or the log may disagree with the ledger, because the batch was
-        // given up or sealed out meanwhile. The next attempt mends both.
-        let disagrees = |(own, stored): (&LedgerEntry, &StoredEntry)| {
-            stored.entry.is_given_up()
-                || (own.ballots > 0 && own.is_late() != stored.entry.is_late())
-        };
         if self.stores.ballots.count_replacements() != replacements {
+            // The ballots may have gone into the earlier database. The next attempt logs them again.
             return Err(ballots::Error("the database was replaced during a write".into()).into());
         }
+        if stored.iter().any(|stored| stored.entry.is_given_up()) {
+            // At once, because another copy may have been counted, and then no attempt follows.
+            self.renew_given_up(delivered.clone(), Timestamp::MAX)
+                .await?;
+            let reason = "a batch was given up while it was being counted";
+            return Err(StoreError::interrupted(reason));
+        }
+        let disagrees = |(own, stored): (&LedgerEntry, &StoredEntry)| {
+            own.ballots > 0 && own.is_late() != stored.entry.is_late()
+        };
         if entries.iter().zip(&stored).any(disagrees) {
-            return Err(StoreError::interrupted(
-                "a batch has raced with a seal or a loss",
-            ));
+            // The next attempt makes the log agree with the ledger.
+            let reason = "two copies of a batch have raced with the seal of its round";
+            return Err(StoreError::interrupted(reason));
         }
 
         self.update_counters(stored).await?;

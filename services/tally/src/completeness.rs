@@ -48,6 +48,7 @@ use self::{
     markers::Markers,
     processes::READ_PAUSE,
 };
+
 pub(crate) use self::{
     in_flight::InFlightTracker,
     processes::{CountingProcesses, Reports},

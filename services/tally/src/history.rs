@@ -140,12 +140,13 @@ impl Histories {
 
         for name in selected {
             // Continues after a contest that fails.
-            let again = self.record_history(&name, contests).await.unwrap_or_else(|error| {
-        tracing::debug!(%error, contest = name, "cannot record the history of a contest");
-        true
-    });
-            if again {
-                due.repeat(&name);
+            match self.record_history(&name, contests).await {
+                Ok(false) => {}
+                Ok(true) => due.repeat(&name),
+                Err(error) => {
+                    tracing::debug!(%error, contest = name, "cannot record a history");
+                    due.repeat(&name);
+                }
             }
         }
         Ok(())

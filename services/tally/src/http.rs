@@ -64,11 +64,20 @@ async fn find_managed(
 ) -> Result<CurrentContest, HttpError> {
     caller.require_organizer()?;
     let contest = find_contest(definitions, name).await?;
-    let owners = definitions.read_owners(&[name]).await?;
-    if !caller.may_manage(owners.by_name.get(name).map(|contest| &contest.tenant)) {
-        return Err(explain_foreign(name));
-    }
+    require_manager(definitions, caller, name).await?;
     Ok(contest)
+}
+
+async fn require_manager(
+    definitions: &DefinitionCache,
+    caller: &Caller,
+    name: &str,
+) -> Result<(), HttpError> {
+    let owners = definitions.read_owners(&[name]).await?;
+    if caller.may_manage(owners.by_name.get(name).map(|contest| &contest.tenant)) {
+        return Ok(());
+    }
+    Err(explain_foreign(name))
 }
 
 fn explain_foreign(name: &str) -> HttpError {

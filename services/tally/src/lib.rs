@@ -481,11 +481,9 @@ pub async fn run(
         };
         let listener = listen(&context, address).await;
         let listener = listener.with_context(|| format!("cannot listen on {address}"))?;
-        let (app, max_age) = (
-            app(&context, routes(&tally)),
-            context.platform.max_connection_age(),
-        );
-        serve(listener, app, max_age, shutdown.clone()).await;
+        let router = app(&context, routes(&tally));
+        let max_age = context.platform.max_connection_age();
+        serve(listener, router, max_age, shutdown.clone()).await;
         Ok(())
     };
 
@@ -509,7 +507,7 @@ pub fn create_batch_handlers(
 
 /// Consumes all groups of queues, sweeps and audits until `shutdown`, then finishes running work.
 pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: CancellationToken) {
-    let parts = &tally.0;
+    let parts = &**tally;
     let interval = Duration::from_secs(config.sweep_seconds);
     let sweeping = sweep::sweep_regularly(&parts.sweeper, interval, shutdown.clone());
     let auditing = Box::pin(parts.regular_audits.audit_regularly(shutdown.clone()));

@@ -7,6 +7,7 @@ use std::{
 };
 
 use crate::{catalog::ContestCatalog, completeness::CountingProcesses};
+
 #[cfg(test)]
 mod tests;
 

@@ -11,10 +11,11 @@ mod log;
 mod migration;
 mod tally_keys;
 
+use std::{sync::Arc, time::Duration};
+
 use ::embedded::Database;
 use async_trait::async_trait;
 use rusqlite::{Connection, OptionalExtension as _, Transaction};
-use std::{sync::Arc, time::Duration};
 
 use crate::{
     BallotStore, Coordination, Error, measure::measure_operation, read_permits::ReadPermits,

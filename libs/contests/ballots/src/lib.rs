@@ -43,9 +43,6 @@ use uuid::Uuid;
 #[error("the ballot log did not answer: {0}")]
 pub struct Error(pub String);
 
-/// Result of a call to a store.
-pub type Result<T, E = Error> = std::result::Result<T, E>;
-
 impl From<serde_json::Error> for Error {
     /// Leaves out the parser's text, which may quote a ballot.
     fn from(error: serde_json::Error) -> Self {

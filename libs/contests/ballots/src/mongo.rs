@@ -28,15 +28,16 @@ mod tally_keys;
 mod upgrade;
 mod view;
 
+use std::{
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
+
 use async_trait::async_trait;
 pub use connect_error::ConnectError;
 use futures::future::BoxFuture;
 use mongodb::{bson::doc, options::ClientOptions};
 use parking_lot::Mutex;
-use std::{
-    sync::{Arc, atomic::AtomicBool},
-    time::Duration,
-};
 
 use self::commands::apply_timeout;
 use crate::{BallotStore, Error, measure::measure_operation, read_permits::ReadPermits};

@@ -13,6 +13,7 @@ use async_trait::async_trait;
 use contests::{
     EntryNumbers, LedgerEntry, ledger::combine_amounts, spelling::normalized, standings::Counts,
 };
+
 pub use state_base::Error;
 
 pub use self::{

@@ -12,7 +12,6 @@ use messaging::{
     topology::{CLUSTER_APPLIER, QueueSet},
 };
 use parking_lot::Mutex;
-use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// Passes messages on to another bus, and records them. On request, it refuses checks, stops confirming and stops a

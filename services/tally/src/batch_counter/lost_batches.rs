@@ -15,7 +15,7 @@ use crate::{StoreError, audit::Auditor};
 
 /// Age from which a batch is looked up before it is counted. This only saves a command: a younger one that was given up
 /// gets no entry, and is tried again.
-const MIN_AGE: SignedDuration = SignedDuration::from_secs(2);
+pub(super) const MIN_AGE: SignedDuration = SignedDuration::from_secs(2);
 
 impl BatchCounter {
     /// Counts the lost batches of a round that the log has whole, and frees the ids and places of the others. Only for a
@@ -62,15 +62,15 @@ impl BatchCounter {
         Ok(())
     }
 
-    /// Returns the batches, with new ids for those that were given up.
+    /// Returns the batches, with new ids for those from `before` that were given up.
     pub(super) async fn renew_given_up(
         &self,
         mut delivered: Vec<DeliveredBatch>,
+        before: Timestamp,
     ) -> Result<Vec<DeliveredBatch>, StoreError> {
-        let recent = Timestamp::now() - MIN_AGE;
         let find_old_id = |source: &DeliveredBatch| {
             let header = Batch::decode_header(&source.body).ok()?;
-            (header.ballots > 0 && header.time < recent).then_some(header.batch)
+            (header.ballots > 0 && header.time < before).then_some(header.batch)
         };
 
         // A new id may have been given up, too.
@@ -100,8 +100,9 @@ impl BatchCounter {
             && let Some(mut checked) = self.check_batch(source, batch).await?
         {
             checked.is_late = true;
-            let late = checked.to_incoming();
-            self.stores.ballots.log_batches(late.as_slice()).await?;
+            if let Some(late) = checked.to_incoming() {
+                self.stores.ballots.log_batches(&[late]).await?;
+            }
         }
         Ok(())
     }

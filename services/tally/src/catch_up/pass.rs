@@ -254,7 +254,7 @@ impl<'a> CatchUpPass<'a> {
         tally: &Tally,
         struck: &BTreeSet<String>,
     ) -> Result<Vec<Increment>, StoreError> {
-        let (log, contest) = (self.log, &self.log_name.clone());
+        let (log, contest) = (self.log, &self.log_name);
         let late = Addition::Tally(tally.name.clone()).name_entry(source.batch);
         let mut entries = Vec::from_iter(log.find_entry(contest, late).await?);
         for number in 0.. {
@@ -288,7 +288,7 @@ impl<'a> CatchUpPass<'a> {
         batch: Uuid,
         struck: &BTreeMap<Addition, BTreeSet<String>>,
     ) -> Result<(), StoreError> {
-        let (log, contest) = (self.log, &self.log_name.clone());
+        let (log, contest) = (self.log, &self.log_name);
         let Some(source) = log.find_entry(contest, batch).await? else {
             return Ok(());
         };

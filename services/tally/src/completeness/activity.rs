@@ -1,4 +1,4 @@
-//! Learns from the reports of all processes when each round last had a batch. Audits and sweeps skip the quiet ones.
+//! Learns from the reports of all processes when each round last had a batch. Regular work skips the quiet ones.
 
 use std::{
     collections::HashMap,

@@ -27,8 +27,8 @@ pub(super) const READ_PAUSE: Duration = Duration::from_millis(25);
 const MAX_SILENCE: Duration = Duration::from_secs(3);
 /// Interval at which the reports are read while nothing else needs them, and no process is silent.
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
-/// Number of further checks after which a report is newer than a read. The first may only have been published later.
-const COVERING_CHECKS: u64 = 2;
+/// Number of further reports after which one is newer than a read. The first may only have been published later.
+const COVERING_REPORTS: usize = 2;
 
 /// Last report of every counting process, including this one.
 pub(crate) type Reports = BTreeMap<Uuid, InFlightReport>;
@@ -192,15 +192,14 @@ impl CountingProcesses {
     /// Waits until each process has sent a report that covers this moment. Fails if a process started or
     /// stopped meanwhile.
     pub(super) async fn wait_for_reports(&self, before: &Reports) -> anyhow::Result<Reports> {
-        let first = self.read_same_processes(before).await?;
-        let covers_this_moment = |(id, report): (&Uuid, &InFlightReport)| {
-            *id == self.own_id || report.check >= first[id].check + COVERING_CHECKS
-        };
-
-        let mut now = first.clone();
-        while !now.iter().all(covers_this_moment) {
-            sleep(READ_PAUSE).await;
-            now = self.read_same_processes(before).await?;
+        let mut now = self.read_same_processes(before).await?;
+        for _ in 0..COVERING_REPORTS {
+            let mut last = now.clone();
+            last.remove(&self.own_id);
+            while last.iter().any(|(id, last)| now[id].check == last.check) {
+                sleep(READ_PAUSE).await;
+                now = self.read_same_processes(before).await?;
+            }
         }
         Ok(now)
     }

@@ -146,9 +146,7 @@ async fn find_deletable(
     caller: &Caller,
     name: &str,
 ) -> Result<CurrentContest, HttpError> {
-    caller.require_organizer()?;
-    tally.definitions.forget_current(name);
-    let contest = find_managed(&tally.definitions, caller, name).await?;
+    let contest = reread_managed(tally, caller, name).await?;
     let owners = tally.definitions.read_owners(&[name]).await?;
     if !owners.by_name.contains_key(name) && contest.gate.withdrawn.is_none() {
         let detail = format!(
@@ -157,6 +155,17 @@ async fn find_deletable(
         return Err(HttpError::conflict("contest-has-file", detail));
     }
     require_ended(contest)
+}
+
+/// Reads a contest without the cache, which only organizers may clear.
+async fn reread_managed(
+    tally: &TallyService,
+    caller: &Caller,
+    name: &str,
+) -> Result<CurrentContest, HttpError> {
+    caller.require_organizer()?;
+    tally.definitions.forget_current(name);
+    find_managed(&tally.definitions, caller, name).await
 }
 
 /// Fails unless the contest takes no more ballots.
@@ -198,9 +207,7 @@ pub async fn forget_voter(
     Query(NoParameters {}): Query<NoParameters>,
     Body(ForgetCommand { voter }): Body<ForgetCommand>,
 ) -> Result<(StatusCode, Json<Option<ForgottenVoter>>), HttpError> {
-    caller.require_organizer()?;
-    tally.definitions.forget_current(&name);
-    let contest = require_ended(find_managed(&tally.definitions, &caller, &name).await?)?;
+    let contest = require_ended(reread_managed(&tally, &caller, &name).await?)?;
 
     let voter = voter.trim().to_owned();
     if !(1..=MAX_VOTER_BYTES).contains(&voter.len()) {

@@ -65,10 +65,11 @@ pub async fn put_cast(
         return Err(HttpError::bad_request("invalid-json", detail));
     }
 
-    let (tenant, number) = (&caller.tenant.name, cast.number);
+    let tenant = &caller.tenant.name;
     if records.put_cast(&name, round, tenant, &cast).await? {
         return Ok(StatusCode::NO_CONTENT);
     }
+    let number = cast.number;
     let detail = format!("the next cast does not have the number {number}; list the casts again");
     Err(HttpError::conflict("other-cast", detail))
 }

@@ -26,10 +26,11 @@ use contests::{
     spelling::normalized,
     strike::{Ruling, StrikeTarget},
 };
+
 pub use hidden_reads::HiddenReads;
 use query::{HIDDEN_PARAMETER, asks_for_hidden, parse_query};
 
-use super::{access::find_readable, find_managed};
+use super::{access::find_readable, require_manager};
 use crate::{StoreError, TallyService, definitions::CurrentContest, verdicts::judge_by};
 
 /// Show the log of ballots
@@ -76,7 +77,8 @@ pub async fn list_ballots(
     let has_limit = parameters.iter().any(|(name, _)| name == "limit");
     let with_hidden = asks_for_hidden(&parameters)?;
     let definition = if with_hidden {
-        find_managed(&tally.definitions, &caller, &name).await?;
+        caller.require_organizer()?;
+        require_manager(&tally.definitions, &caller, &name).await?;
         let detail = "this vote is secret, so nobody gets its hidden fields";
         let shown = stored.show_hidden();
         Cow::Owned(shown.ok_or_else(|| HttpError::invalid_parameter(HIDDEN_PARAMETER, detail))?)
@@ -87,9 +89,9 @@ pub async fn list_ballots(
     let request = parse_query(&definition, parameters)?;
     let contest = role.select_ballots(current, request.round)?;
     if with_hidden {
-        let (reads, records) = (&tally.hidden_reads, &tally.context.records);
-        reads
-            .record(records, &caller, &contest, &request.query)
+        tally
+            .hidden_reads
+            .record(&tally.context.records, &caller, &contest, &request.query)
             .await?;
     }
 
@@ -116,7 +118,8 @@ struct LogSearch {
 impl LogSearch {
     /// Reads the page at the query's cursor. `definition` decides what is hidden.
     async fn read_page(&self, definition: &Definition) -> Result<LogPage, HttpError> {
-        let (log, contest, query) = (&self.tally.stores.ballots, &self.contest, &self.query);
+        let Self { contest, query, .. } = self;
+        let log = &self.tally.stores.ballots;
         let page = log.query_log(&contest.log_name(), query).await;
         let page = page.map_err(|error| explain_search_failure(&definition.name, &error))?;
 

@@ -131,7 +131,8 @@ pub async fn put_reveal(
     definitions.forget_current(&name);
 
     if before.shown_from.is_none() {
-        let (records, detail) = (&tally.context.records, format!("round {}", gate.round));
+        let records = &tally.context.records;
+        let detail = format!("round {}", gate.round);
         caller
             .record_change(records, "contest.revealed", &name, &detail)
             .await;
@@ -197,7 +198,8 @@ async fn accept_loss(
     accept_cuts(&tally, &caller, &contest, &cut).await?;
 
     if audit.lost > 0 {
-        let (counter, log_name) = (&tally.batch_counter, contest.log_name());
+        let counter = &tally.batch_counter;
+        let log_name = contest.log_name();
         counter.resolve_lost(&log_name, &tally.auditor).await?;
         audit.lost = audit.lost.min(read_audit(&tally, &contest).await?.lost);
     }

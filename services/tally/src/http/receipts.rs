@@ -125,9 +125,14 @@ async fn is_late(tally: &TallyService, contest: &CurrentContest, ids: &[String])
     found.is_some_and(|row| row.is_late)
 }
 
-async fn find_decided(tally: &TallyService, of: &CurrentContest, id: &str) -> Option<LoggedBallot> {
+/// Also returns `None` during an outage of the log.
+async fn find_decided(
+    tally: &TallyService,
+    contest: &CurrentContest,
+    id: &str,
+) -> Option<LoggedBallot> {
     let log = &tally.stores.ballots;
-    log.find_decided(&of.log_name(), id).await.ok()?
+    log.find_decided(&contest.log_name(), id).await.ok()?
 }
 
 /// Shows the sheet that the cookie names.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ballots::LogQuery;
 use contests::{Batch, LedgerEntry};
 use futures::future::join_all;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::{
@@ -25,6 +26,10 @@ struct AcceptedLoss {
 }
 
 async fn lose_batch(kind: Kind) -> Option<AcceptedLoss> {
+    lose_batch_of(kind, Timestamp::now() - Duration::from_secs(5)).await
+}
+
+async fn lose_batch_of(kind: Kind, time: Timestamp) -> Option<AcceptedLoss> {
     let served = Served::new(Harness::new(kind, "voters: {max_ballots: 1}\n").await?).await;
     let harness = &served.harness;
     count(harness, harness.batch(&[("kept", "x", None)])).await;
@@ -32,7 +37,10 @@ async fn lose_batch(kind: Kind) -> Option<AcceptedLoss> {
     let own_ids = (0..250).map(|number| format!("id-{number}"));
     let shared_ids = (0..50).map(|number| uuid::Uuid::from_u128(number + 1).to_string());
     let ids = Vec::from_iter(shared_ids.chain(own_ids));
-    let (counter, lost) = (harness.new_counter(), [create_batch(harness, &ids)]);
+    let (counter, lost) = (
+        harness.new_counter(),
+        [create_batch_of(harness, &ids, time)],
+    );
     let logged = testkit::until("an answer", LONG, || counter.log_ballots(&lost)).await;
     let entry = logged.expect("success").remove(0).expect("an entry");
     store_count(harness, 301, 2).await;
@@ -55,8 +63,12 @@ async fn lose_batch(kind: Kind) -> Option<AcceptedLoss> {
 }
 
 fn create_batch(harness: &Harness, ids: &[String]) -> tally::DeliveredBatch {
+    create_batch_of(harness, ids, Timestamp::now() - Duration::from_secs(5))
+}
+
+fn create_batch_of(harness: &Harness, ids: &[String], time: Timestamp) -> tally::DeliveredBatch {
     let casts = Vec::from_iter(ids.iter().map(|id| (&**id, "x", None)));
-    harness.batch_with_header(&casts, |header| header.time -= Duration::from_secs(5))
+    harness.batch_with_header(&casts, |header| header.time = time)
 }
 
 async fn count(harness: &Harness, batch: tally::DeliveredBatch) {
@@ -168,6 +180,32 @@ async fn a_returning_batch_counts_although_a_slow_copy_has_claimed_its_ids_and_p
     count(harness, loss.batch.clone()).await;
     count(harness, create_batch(harness, &loss.ids)).await;
     assert_eq!(harness.count_votes("x").await, 301);
+    harness.expect_agreement().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
+async fn a_copy_that_finds_its_batch_given_up_leaves_nothing_counted_in_the_log() {
+    // So young that it is not looked up before it is logged.
+    let young = Timestamp::now() + Duration::from_mins(10);
+    let Some(loss) = lose_batch_of(Kind::Real, young).await else {
+        return;
+    };
+    let (harness, batches) = (&loss.served.harness, [loss.batch.clone()]);
+
+    let find_given_up = async || match harness
+        .new_counter()
+        .count_batches(&batches)
+        .await
+        .remove(0)
+    {
+        Err(error) if error.to_string().contains("given up") => Ok(()),
+        other => Err(format!("{other:?}")),
+    };
+    testkit::until("its refusal", LONG, find_given_up)
+        .await
+        .expect("success");
+    assert_eq!(list_lateness(harness, &loss.ids[0]).await, [true]);
     harness.expect_agreement().await;
 }
 

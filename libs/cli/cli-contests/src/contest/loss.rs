@@ -34,7 +34,7 @@ pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -
     let loss = name_loss(&audit, &command.cut);
     if !command.cut.is_empty() {
         report!(
-            "warning: the ballots without a row may be for the winner, or be other spellings of the rows shown; a higher `max_keys` counts them"
+            "warning: the ballots without a row may change the winner, or belong to a shown row under another spelling; raise `max_keys` to count them"
         );
     }
     if audit.needs_decision() || !command.cut.is_empty() {

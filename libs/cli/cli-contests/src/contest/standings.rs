@@ -108,7 +108,7 @@ async fn explain_failure(
         let key = escape_controls(&options.key.join(" ")).to_string();
         let failure = Failure::failed(format!("the ranking has no row `{key}`"));
         return if is_cut(client, options).await {
-            failure.hint("it has reached its limit of rows, so such ballots may be missing; raise `max_keys` to count them")
+            failure.hint("it has reached a limit of rows, so ballots for this key may be missing; raise `max_keys` to count them")
         } else {
             failure
         };

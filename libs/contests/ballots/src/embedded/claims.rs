@@ -88,7 +88,7 @@ pub(super) async fn delete_expired_places(
 
     let mut after = VoterPeriod::default();
     loop {
-        let list = move |db: &Connection, contest| list_expired_places(db, contest, now, after);
+        let list = move |db: &Connection, _| list_expired_places(db, contest, now, after);
         let expired = store.scan(DELETE_OPERATION, name, list).await?;
         let Some(last) = expired.last() else { break };
         after = last.clone();

@@ -214,7 +214,7 @@ fn sum_ledger(db: &Connection, contest: i64) -> rusqlite::Result<LedgerSums> {
     let sql = "SELECT producer, count(*), max(place), max(confirmed), max(cumulative), sum(ballots), max(time),
             sum(counted), sum(duplicate), sum(conflicting), sum(over_limit), sum(dead)
         FROM entry WHERE contest = ?1 GROUP BY producer ORDER BY producer";
-    let newest = "SELECT last, ballots = 0 FROM entry WHERE contest = ?1 AND producer = ?2 ORDER BY place DESC";
+    let newest = "SELECT last, ballots = 0 FROM entry WHERE contest = ?1 AND producer = ?2 ORDER BY place DESC LIMIT 1";
     let (mut select, mut newest) = (db.prepare_cached(sql)?, db.prepare_cached(newest)?);
     let mut producers = select.query([contest])?;
 

@@ -218,6 +218,7 @@ impl<'a> LoggedBatch<'a> {
     pub(super) fn to_pair(&self) -> (&Batch<'a>, &[BallotVerdict]) {
         (&self.batch, &self.verdicts)
     }
+
     pub(super) fn decode(document: &'a RawDocument) -> Result<Self, Error> {
         Self::read(document).ok_or_else(|| Error("a batch in the ballot log is damaged".to_owned()))
     }

@@ -1,4 +1,5 @@
 //! The log: searches its batches, and deletes expired ones.
+
 use std::{collections::BTreeSet, time::Duration};
 
 use async_trait::async_trait;

@@ -121,7 +121,7 @@ impl Ranking {
                 _ => format_count(others.units, "ballot"),
             };
             warnings.push(format!(
-                "the ranking lacks {amount} beyond the limit of `max_keys` or of its tenant, so its places may be wrong"
+                "the ranking lacks {amount} in rows beyond the limit of `max_keys` or of its tenant, so its places may be wrong"
             ));
         }
         warnings

@@ -1,11 +1,8 @@
 //! StatefulSets that are blocked by a bad template.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
 };
 
 use apply_engine::{Engine, Limits, SendDeadline, Session, Verdict};
@@ -145,13 +142,12 @@ fn late_session(harness: &Harness, codes: &Arc<Mutex<Vec<u16>>>) -> Session {
             answer.inspect(|response| codes.lock().push(response.status().as_u16()))
         }
     });
-    let engine = Engine::new(Client::new(service, "default"), Limits::default());
-    engine.session(
-        harness.task.clone(),
-        None,
-        SendDeadline::unlimited(),
-        Duration::from_secs(20),
-    )
+    let limits = Limits {
+        request_timeout: SOON,
+        ..Limits::default()
+    };
+    let engine = Engine::new(Client::new(service, "default"), limits);
+    engine.session(harness.task.clone(), None, SendDeadline::unlimited(), SOON)
 }
 
 pub async fn a_pod_that_was_replaced_in_the_meantime_stays(harness: Harness) {
@@ -174,7 +170,6 @@ pub async fn a_pod_that_was_replaced_in_the_meantime_stays(harness: Harness) {
         }
     };
     testkit::until("the stuck pod", SOON, probe).await.unwrap();
-    // The controller may replace the new pod once more, so its uid proves nothing.
     assert_eq!(*codes.lock(), [409]);
     recover(&harness, &good, None).await;
 }

@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use task_model::{Fact, Tenant};
 use task_services::TaskServers;
 use task_states::embedded::EmbeddedStateStore;
-use tokio::{sync::Notify, time::Instant};
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::backend::Backend;

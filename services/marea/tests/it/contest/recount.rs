@@ -272,7 +272,7 @@ fn a_cut_ranking_is_final_only_after_a_higher_limit_or_a_decision() {
     assert!(missing.err.contains("limit of rows"), "{}", missing.err);
 
     let question = live.run("contest accept-loss game").err;
-    for part in ["rows beyond the limit in best", "may be for the winner"] {
+    for part in ["rows beyond the limit in best", "may change the winner"] {
         assert!(question.contains(part), "{question}");
     }
     ok(live.run("contest accept-loss game --yes"));

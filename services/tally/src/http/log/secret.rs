@@ -8,6 +8,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use bootstrap::HttpError;
+use contests::api::BallotRow;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::sync::Semaphore;
 
@@ -77,8 +78,13 @@ impl BallotSorter {
         let page = self.search.read_page(definition).await?;
         self.search.query.cursor = page.next;
 
-        for mut anonymous in page.ballots {
-            (anonymous.id, anonymous.time, anonymous.ballot) = (None, None, None);
+        for ballot in page.ballots {
+            let mut anonymous = BallotRow {
+                id: None,
+                time: None,
+                ballot: None,
+                ..ballot
+            };
             if self.search.query.id.is_some() {
                 anonymous.fields.clear();
                 anonymous.removed.clear();

@@ -70,10 +70,16 @@ impl StandingsQuery {
         let has_key = !self.key.is_empty();
         let refuse = |name, detail: &str| Err(HttpError::invalid_parameter(name, detail));
 
-        if self.top == Some(0) || self.top > Some(MAX_REQUESTED_ROWS) {
+        if self
+            .top
+            .is_some_and(|top| !(1..=MAX_REQUESTED_ROWS).contains(&top))
+        {
             return refuse("top", &format!("expected 1 to {MAX_REQUESTED_ROWS}"));
         }
-        if self.neighbors > Some(MAX_NEIGHBORS) || (self.neighbors.is_some() && !has_key) {
+        if self
+            .neighbors
+            .is_some_and(|rows| rows > MAX_NEIGHBORS || !has_key)
+        {
             let detail = format!("expected 0 to {MAX_NEIGHBORS}, together with `key`");
             return refuse("neighbors", &detail);
         }
@@ -81,7 +87,8 @@ impl StandingsQuery {
             let detail = "not with `top` or `offset`; `neighbors` sets the number of rows";
             return refuse(KEY, detail);
         }
-        if self.key.iter().map(|value| value.chars().count()).max() > Some(MAX_TEXT_LENGTH) {
+        let mut lengths = self.key.iter().map(|value| value.chars().count());
+        if lengths.any(|length| length > MAX_TEXT_LENGTH) {
             let detail = format!("expected at most {MAX_TEXT_LENGTH} characters");
             return refuse(KEY, &detail);
         }

@@ -92,8 +92,9 @@ impl StandingsStream {
             let newest = match &mut self.shared {
                 Some(standings) => Some(standings.borrow_and_update().clone()),
                 None => match self.streams.cache.encode_standings(&self.request).await {
+                    Ok(body) => Some(body),
                     Err(error) if error.status() == StatusCode::SERVICE_UNAVAILABLE => None,
-                    encoded => Some(encoded.ok()?),
+                    Err(_) => return None,
                 },
             };
 

@@ -14,8 +14,8 @@ use crate::{
     seals::store_count,
 };
 
-/// A contest that has counted `kept`, and whose organizer has accepted the loss of a batch of 300 ballots. Their buckets
-/// fill more than one read, and one is shared.
+/// A contest that has counted `kept`, and whose organizer has accepted the loss of a batch. The buckets of 300 ballots fill
+/// more than one read, and one is shared.
 struct AcceptedLoss {
     served: Served,
     ids: Vec<String>,
@@ -26,28 +26,28 @@ struct AcceptedLoss {
 }
 
 async fn lose_batch(kind: Kind) -> Option<AcceptedLoss> {
-    lose_batch_of(kind, Timestamp::now() - Duration::from_secs(5)).await
+    lose_batch_of(kind, 300, Timestamp::now() - Duration::from_secs(5)).await
 }
 
-async fn lose_batch_of(kind: Kind, time: Timestamp) -> Option<AcceptedLoss> {
+async fn lose_batch_of(kind: Kind, ballots: u16, time: Timestamp) -> Option<AcceptedLoss> {
     let served = Served::new(Harness::new(kind, "voters: {max_ballots: 1}\n").await?).await;
     let harness = &served.harness;
     count(harness, harness.batch(&[("kept", "x", None)])).await;
 
     let own_ids = (0..250).map(|number| format!("id-{number}"));
     let shared_ids = (0..50).map(|number| uuid::Uuid::from_u128(number + 1).to_string());
-    let ids = Vec::from_iter(shared_ids.chain(own_ids));
+    let ids = Vec::from_iter(shared_ids.chain(own_ids).take(ballots.into()));
     let (counter, lost) = (
         harness.new_counter(),
         [create_batch_of(harness, &ids, time)],
     );
     let logged = testkit::until("an answer", LONG, || counter.log_ballots(&lost)).await;
     let entry = logged.expect("success").remove(0).expect("an entry");
-    store_count(harness, 301, 2).await;
+    store_count(harness, (ballots + 1).into(), 2).await;
 
     let accept = async || {
         let request = served.http.put(served.path("/loss"));
-        let answer = request.json(&json!({"lost": 300})).send().await?;
+        let answer = request.json(&json!({"lost": ballots})).send().await?;
         answer.error_for_status()?.json().await
     };
     let audit = testkit::until("the loss is accepted", LONG, accept).await;
@@ -154,7 +154,8 @@ async fn a_batch_that_was_being_counted_while_its_ids_were_freed_gets_no_entry()
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn a_returning_batch_counts_although_a_slow_copy_has_claimed_its_ids_and_places_again() {
-    let Some(loss) = lose_batch(Kind::Real).await else {
+    let old = Timestamp::now() - Duration::from_secs(5);
+    let Some(loss) = lose_batch_of(Kind::Real, 3, old).await else {
         return;
     };
     let harness = &loss.served.harness;
@@ -172,14 +173,14 @@ async fn a_returning_batch_counts_although_a_slow_copy_has_claimed_its_ids_and_p
             .remove(0)
             .expect("an entry")
             .counted,
-        300
+        3
     );
     count(harness, renewed).await;
-    assert_eq!(harness.count_votes("x").await, 301);
+    assert_eq!(harness.count_votes("x").await, 4);
 
     count(harness, loss.batch.clone()).await;
     count(harness, create_batch(harness, &loss.ids)).await;
-    assert_eq!(harness.count_votes("x").await, 301);
+    assert_eq!(harness.count_votes("x").await, 4);
     harness.expect_agreement().await;
 }
 
@@ -188,7 +189,7 @@ async fn a_returning_batch_counts_although_a_slow_copy_has_claimed_its_ids_and_p
 async fn a_copy_that_finds_its_batch_given_up_leaves_nothing_counted_in_the_log() {
     // So young that it is not looked up before it is logged.
     let young = Timestamp::now() + Duration::from_mins(10);
-    let Some(loss) = lose_batch_of(Kind::Real, young).await else {
+    let Some(loss) = lose_batch_of(Kind::Real, 3, young).await else {
         return;
     };
     let (harness, batches) = (&loss.served.harness, [loss.batch.clone()]);

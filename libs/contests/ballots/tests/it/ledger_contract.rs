@@ -25,7 +25,13 @@ fn entry(number: u64) -> LedgerEntry {
 }
 
 async fn write_entries(log: &Store, entries: &[LedgerEntry]) {
-    log.write_entries(entries).await.expect("an answer");
+    // In parts, because a busy server must finish each within the time of one call.
+    for part in entries.chunks(100) {
+        let written = testkit::until("an answer", Duration::from_mins(1), || {
+            log.write_entries(part)
+        });
+        written.await.expect("an answer");
+    }
 }
 
 pub async fn the_first_entry_of_a_batch_is_final(log: Store) {

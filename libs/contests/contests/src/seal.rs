@@ -108,22 +108,8 @@ impl LedgerEntry {
     /// Creates the supplement that takes the id of a lost batch in the ledger, so that the batch cannot count under it.
     pub fn give_up(batch: Uuid, contest: &str, revision: ContestRevision) -> Self {
         Self {
-            batch,
-            contest: contest.to_owned(),
-            revision,
-            producer: Uuid::nil(),
-            number: 0,
-            cumulative: 0,
-            confirmed: 0,
-            last: false,
-            time: Timestamp::now(),
-            ballots: 0,
-            counted: 0,
-            duplicate: 0,
-            conflicting: 0,
-            over_limit: 0,
-            dead: 0,
             increments: vec![mark_late()],
+            ..Self::empty_supplement(batch, contest, revision, Timestamp::now())
         }
     }
 

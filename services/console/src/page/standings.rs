@@ -38,7 +38,7 @@ pub(super) fn render_loss(contest: &str, lost: u64, is_accepted: bool) -> Html {
             p #loss .reason.busy data-key="loss-accepted" { (ballots) ". An organizer has accepted the loss." }
         } @else if lost > 0 {
             p #loss .reason.bad role="alert" data-key="loss" {
-                (ballots) ", so the standings cannot become final. The audit shows the cause. To go on without them, run "
+                (ballots) ", so the standings cannot become final. The audit shows the cause. To continue without them, run "
                 code { "marea contest accept-loss " (contest) } "."
             }
         }
@@ -51,7 +51,7 @@ pub(super) fn render_cut(standings: &contests::Standings) -> Html {
         @if !standings.cut.is_empty() {
             p #cut .reason.bad role="alert" data-key="cut" {
                 "Rows are missing in " (standings.cut.join(", ")) ", so the standings cannot become final. To count them, raise "
-                code { "max_keys" } ". To go on without them, run " code { "marea contest accept-loss " (standings.contest) } "."
+                code { "max_keys" } ". To continue without them, run " code { "marea contest accept-loss " (standings.contest) } "."
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use cli_base::{CommandResult, failure::Failure, report, ui::Ui};
 use client::Client;
-use contests::{Audit, Standings, api::LossCommand};
+use contests::{Audit, Round, Standings, api::LossCommand};
 use document::amounts::{format_count, format_phrase};
 
 use super::confirmation::confirm;
@@ -11,10 +11,8 @@ use crate::{options::AcceptLossOptions, requests::check_answer};
 pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -> CommandResult {
     let name = options.contest.as_str();
     let audit = check_answer(client, name, client.audit_round(name, options.round).await).await?;
-    let round = options.round.map(|round| round.to_string());
-    let mut query = vec![("top", "1")];
-    query.extend(round.as_deref().map(|round| ("round", round)));
-    let standings = check_answer(client, name, client.standings(name, &query).await).await?;
+    let standings = read_first_rows(client, name, options.round).await;
+    let standings = check_answer(client, name, standings).await?;
 
     let command = LossCommand {
         lost: audit.lost + audit.unread,
@@ -63,6 +61,18 @@ pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -
         loss => format!("gave up {loss}; its standings can become final, and name the loss"),
     };
     Ok(ui.print_result(&audit, name, result)?)
+}
+
+/// Reads the standings with one row per tally, which is enough to see a cut.
+pub async fn read_first_rows(
+    client: &Client,
+    contest: &str,
+    round: Option<Round>,
+) -> Result<Standings, client::Error> {
+    let round = round.map(|round| round.to_string());
+    let mut query = vec![("top", "1")];
+    query.extend(round.as_deref().map(|round| ("round", round)));
+    client.standings(contest, &query).await
 }
 
 /// Names everything that an organizer gives up.

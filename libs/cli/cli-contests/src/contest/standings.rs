@@ -127,10 +127,8 @@ async fn explain_failure(
 
 /// Returns true if the selected ranking is known to lack rows.
 async fn is_cut(client: &Client, options: &StandingsOptions) -> bool {
-    let round = options.round.map(|round| round.to_string());
-    let mut query = vec![("top", "1")];
-    query.extend(round.as_deref().map(|round| ("round", round)));
-    let Ok(standings) = client.standings(&options.contest, &query).await else {
+    let read = super::loss::read_first_rows(client, &options.contest, options.round);
+    let Ok(standings) = read.await else {
         return false;
     };
 

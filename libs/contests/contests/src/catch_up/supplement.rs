@@ -298,22 +298,37 @@ pub(super) fn create_supplement(
 ) -> LedgerEntry {
     increments.sort();
     LedgerEntry {
-        batch: id,
-        contest: source.contest.clone(),
-        revision: source.revision,
-        producer: Uuid::max(),
-        number: 0,
-        cumulative: 0,
-        confirmed: 0,
-        last: false,
-        time: source.time,
-        ballots: 0,
-        counted: 0,
-        duplicate: 0,
-        conflicting: 0,
-        over_limit: 0,
-        dead: 0,
         increments,
+        ..LedgerEntry::empty_supplement(id, &source.contest, source.revision, source.time)
+    }
+}
+
+impl LedgerEntry {
+    /// Creates a supplement that adds nothing, and has no number yet.
+    pub(crate) fn empty_supplement(
+        batch: Uuid,
+        contest: &str,
+        revision: crate::ContestRevision,
+        time: jiff::Timestamp,
+    ) -> Self {
+        Self {
+            batch,
+            contest: contest.to_owned(),
+            revision,
+            producer: Uuid::max(),
+            number: 0,
+            cumulative: 0,
+            confirmed: 0,
+            last: false,
+            time,
+            ballots: 0,
+            counted: 0,
+            duplicate: 0,
+            conflicting: 0,
+            over_limit: 0,
+            dead: 0,
+            increments: vec![],
+        }
     }
 }
 

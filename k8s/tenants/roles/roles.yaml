@@ -18,7 +18,7 @@ rules:
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, update, patch, delete]
   - apiGroups: [apps]
-    resources: [deployments, statefulsets]
+    resources: [deployments, statefulsets, daemonsets, replicasets]
     verbs: [get, list, watch, create, update, patch, delete]
   - apiGroups: [batch]
     resources: [jobs, cronjobs]
@@ -46,13 +46,6 @@ rules:
   - apiGroups: [""]
     resources: [pods/log, events]
     verbs: [get, list]
-  - apiGroups: [apps]
-    resources: [replicasets]
-    verbs: [get, list]
-  # Leads from the pod of an operator to its task.
-  - apiGroups: [apps]
-    resources: [daemonsets]
-    verbs: [get]
 ---
 # Permissions of cluster-applier itself: it watches the objects of tasks for their health, edits and deletions, reads
 # the namespace's labels and annotations, and impersonates the tenant's account. It cannot impersonate other accounts.
@@ -75,7 +68,7 @@ rules:
     resources: [poddisruptionbudgets]
     verbs: [list, watch]
   - apiGroups: [apps]
-    resources: [deployments, statefulsets]
+    resources: [deployments, statefulsets, daemonsets, replicasets]
     verbs: [list, watch]
   - apiGroups: [batch]
     resources: [jobs, cronjobs]

@@ -86,6 +86,9 @@ pub struct UpOptions {
     /// Allow other computers to connect without a token: anybody who reaches the port can do everything.
     #[arg(long)]
     pub insecure: bool,
+    /// Let tasks contain every kind, in every namespace except Marea's own. They act as the cluster's administrator.
+    #[arg(long)]
+    pub cluster_wide: bool,
     /// Allow web pages of this origin to read contests and to cast ballots; may be repeated.
     #[arg(
         long,

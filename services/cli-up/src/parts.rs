@@ -50,7 +50,13 @@ pub async fn connect(
     )?;
     let access = match platform.admin_token.is_empty() {
         false => Access::require_tokens(records.clone(), &platform.admin_token),
-        true => Access::allow_local(records.clone(), Tenant::local()),
+        true => Access::allow_local(
+            records.clone(),
+            Tenant {
+                cluster_wide: options.cluster_wide,
+                ..Tenant::local()
+            },
+        ),
     };
     let mut context = Context::new("marea", bus, records, states, access);
     context.guard = Guard {

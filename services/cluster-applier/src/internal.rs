@@ -98,6 +98,7 @@ pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> 
         .routes(routes!(kinds::look_up_kinds))
         .route("/internal/limits/{tenant}", get(run_control::read_limits))
         .route("/internal/capabilities", post(lookup::read_capabilities))
+        .route("/internal/served-kinds", post(lookup::list_served_kinds))
         .route("/internal/lookup", post(lookup::look_up))
         .route("/internal/namespaces", post(tenants::read_namespaces))
         .route("/internal/left-objects", post(tenants::find_left_objects))

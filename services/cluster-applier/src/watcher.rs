@@ -81,7 +81,10 @@ impl Watcher {
             shutdown.run_until_cancelled(self.watch_extra_kinds(tenants.subscribe(), &sender));
         let checks = shutdown.run_until_cancelled(self.check_changed_tasks(receiver));
 
+        let all_kinds =
+            shutdown.run_until_cancelled(self.watch_all_kinds(tenants.subscribe(), &sender));
         tokio::join!(
+            all_kinds,
             join_all(watches),
             reading,
             extra_kinds,
@@ -141,20 +144,29 @@ impl Watcher {
                 }
             }
 
-            for kind in tenants.into_iter().flat_map(|tenant| tenant.extra_kinds) {
-                if !known.insert(kind.clone()) {
+            // Only in the tenant's namespaces, because `marea tenant set` grants the permission there.
+            let mut allowed = vec![];
+            for tenant in &tenants {
+                for kind in &tenant.extra_kinds {
+                    allowed.extend(
+                        tenant
+                            .namespaces
+                            .iter()
+                            .map(|namespace| (kind.clone(), namespace.clone())),
+                    );
+                }
+            }
+            for (kind, namespace) in allowed {
+                if !known.insert((kind.clone(), namespace.clone())) {
                     continue;
                 }
                 for engine in self.clusters.engines() {
                     let kind = kind.clone();
+                    let namespaces = [namespace.clone()];
                     let changed = changed.clone();
                     watches.push(
-                        async move {
-                            engine
-                                .watch_extra_kind(&kind, &self.namespaces, changed)
-                                .await
-                        }
-                        .boxed(),
+                        async move { engine.watch_extra_kind(&kind, &namespaces, changed).await }
+                            .boxed(),
                     );
                 }
             }
@@ -165,6 +177,42 @@ impl Watcher {
                 Some(()) = watches.next() => {}
             }
         }
+    }
+
+    /// Watches the whole clusters while a tenant may apply every kind.
+    async fn watch_all_kinds(
+        &self,
+        mut updates: watch::Receiver<Vec<Tenant>>,
+        changed: &mpsc::Sender<TaskKey>,
+    ) {
+        let local = self
+            .handler
+            .context
+            .access
+            .find_tenant(&Tenant::local().name)
+            .await
+            .ok()
+            .flatten();
+        if local.is_some_and(|local| local.cluster_wide && local.every_namespace) {
+            return self.watch_clusters_as(None, changed).await;
+        }
+
+        let is_needed = |tenants: &Vec<Tenant>| tenants.iter().any(|tenant| tenant.cluster_wide);
+        while updates.wait_for(is_needed).await.is_ok() {
+            tokio::select! {
+                () = self.watch_clusters_as(Some(task_model::access::CLUSTER_WIDE_USER), changed) => {}
+                _ = updates.wait_for(|tenants| !is_needed(tenants)) => {}
+            }
+        }
+    }
+
+    async fn watch_clusters_as(&self, run_as: Option<&str>, changed: &mpsc::Sender<TaskKey>) {
+        join_all(
+            self.clusters
+                .engines()
+                .map(|engine| engine.watch_all_kinds(&self.namespaces, run_as, changed.clone())),
+        )
+        .await;
     }
 
     async fn check_changed_tasks(&self, mut changed: mpsc::Receiver<TaskKey>) {

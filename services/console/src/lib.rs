@@ -203,6 +203,10 @@ pub fn routes_in_process(
             axum::routing::post(handlers::confirm::approve_canary),
         )
         .route(
+            "/applications/approve",
+            axum::routing::post(handlers::confirm::approve_commit),
+        )
+        .route(
             "/tasks/{id}/stop",
             axum::routing::post(handlers::confirm::stop_run),
         )

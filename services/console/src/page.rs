@@ -1,6 +1,7 @@
 //! Pages as pure functions of their content. maud escapes all text. Functions called `…_live` render the part that the
 //! script updates, as the section "Live pages" in `lib.rs` explains.
 
+mod applications;
 mod audit;
 mod ballots;
 mod chart;

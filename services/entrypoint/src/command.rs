@@ -78,6 +78,8 @@ impl EntrypointService {
         let records = &self.context.records;
         let is_stored = match &command.action {
             Action::Apply { sources } => {
+                let with_kinds = self.add_served_kinds(command, sources).await?;
+                let command = with_kinds.as_ref().unwrap_or(command);
                 let sources = process_files(sources.clone(), redact_files).await;
                 let hidden = Command {
                     action: Action::Apply { sources },
@@ -100,6 +102,36 @@ impl EntrypointService {
         Ok(is_stored)
     }
 
+    /// Returns the command with the kinds that only the cluster knows, if its tenant may use them and its files do.
+    async fn add_served_kinds(
+        &self,
+        command: &Command,
+        sources: &[task_model::SourceFile],
+    ) -> Result<Option<Command>, HttpError> {
+        let tenant = self.context.access.find_tenant(&command.tenant).await?;
+        let Some(tenant) = tenant.filter(|tenant| tenant.cluster_wide) else {
+            return Ok(None);
+        };
+        let outline =
+            process_files(sources.to_vec(), |files| manifests::read_outline(&files)).await;
+        if outline.unknown_kinds.is_empty() {
+            return Ok(None);
+        }
+
+        let chart = task_history::ChartContext {
+            tenant: (*tenant).clone(),
+            task: Some(command.task),
+            name: command.name.clone(),
+            target: command.options.target.clone(),
+        };
+        let served =
+            bootstrap::read_answer(self.applier.post("/internal/served-kinds", &chart).await?)
+                .await?;
+        let mut command = command.clone();
+        command.options.served_kinds = outline.select_kinds(served);
+        Ok(Some(command))
+    }
+
     /// Publishes a stored command and waits for the broker to confirm it. Only then may the client receive 202.
     pub async fn publish_and_wait(&self, command: &Command) -> Result<Accepted, HttpError> {
         self.unpublished
@@ -113,7 +145,17 @@ impl EntrypointService {
 
     /// Like [`Self::publish_and_wait`], for the request that has stored the first command of a task.
     pub async fn publish_new_task(&self, command: &Command) -> Result<Accepted, HttpError> {
-        let publishing = Box::pin(self.publish_command(command, self.copy_for_message(command)));
+        // The stored command of the cluster's administrator may have more than this one: the served kinds.
+        let tenant = self.context.access.find_tenant(&command.tenant).await;
+        let is_complete =
+            tenant.is_ok_and(|tenant| tenant.is_some_and(|tenant| !tenant.cluster_wide));
+        let copy = if is_complete {
+            self.copy_for_message(command)
+        } else {
+            None
+        };
+
+        let publishing = Box::pin(self.publish_command(command, copy));
         self.unpublished
             .guard(&self.context, command, publishing)
             .await

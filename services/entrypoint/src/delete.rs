@@ -55,6 +55,7 @@ pub async fn delete_task(
     let options = Options {
         keep_objects: query.keep_objects,
         prune_volumes: query.prune_volumes,
+        prune_cluster_wide: query.prune_cluster_wide,
         ..Options::default()
     };
     let next = NextCommand::new(Action::Delete, options, &headers)?;

@@ -168,6 +168,7 @@ fn check_report(report: &FollowReport) -> Result<(), HttpError> {
         repository,
         branch,
         path,
+        source,
         apps,
         commit,
         changed_by,
@@ -183,7 +184,7 @@ fn check_report(report: &FollowReport) -> Result<(), HttpError> {
         ));
     }
 
-    let is_short = [repository, branch, path, apps, author, problem]
+    let is_short = [repository, branch, path, apps, source, author, problem]
         .iter()
         .all(|text| text.len() <= MAX_PROVENANCE_BYTES);
     if is_short

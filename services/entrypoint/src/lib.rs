@@ -8,6 +8,7 @@
 
 mod accepted;
 mod admin;
+mod applications;
 mod approval;
 mod command;
 mod command_reports;
@@ -213,6 +214,14 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
         .routes(routes!(comparison::compare_files))
         .routes(routes!(follow::read_follow, follow::report_follow))
         .routes(routes!(follow::list_follows))
+        .routes(routes!(
+            applications::list_applications,
+            applications::report_applications
+        ))
+        .routes(routes!(
+            applications::approve_commit,
+            applications::remove_approval
+        ))
         .routes(routes!(lookup::read_capabilities))
         .routes(routes!(lookup::look_up))
         .routes(routes!(approval::approve_canary))

@@ -367,7 +367,9 @@ async fn deletes_more(
         .outcome(last.revision)
         .await?
         .is_none_or(|outcome| !outcome.kept.is_empty());
-    Ok(options.prune_volumes && !last.options.prune_volumes && has_kept)
+    let asks_more = (options.prune_volumes && !last.options.prune_volumes)
+        || (options.prune_cluster_wide && !last.options.prune_cluster_wide);
+    Ok(asks_more && has_kept)
 }
 
 /// Checks that the command fits the task's last one.
@@ -417,7 +419,8 @@ async fn check_deletion(
     last: &Command,
 ) -> Result<(), HttpError> {
     let is_repeated = last.action == Action::Delete;
-    if options.prune_volumes && (options.keep_objects || (is_repeated && last.options.keep_objects))
+    if (options.prune_volumes || options.prune_cluster_wide)
+        && (options.keep_objects || (is_repeated && last.options.keep_objects))
     {
         let detail = "the task keeps all its objects, because of `keep_objects`, so Marea deletes none of its volumes; use kubectl";
         return Err(HttpError::conflict("objects-not-kept", detail));

@@ -76,6 +76,9 @@ pub struct SubmitQuery {
     /// Author of the commit; at most 500 bytes.
     #[param(value_type = Option<String>, nullable = false, max_length = 500)]
     pub author: String,
+    /// Chart from a repository, with its exact version and its digest.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub chart: String,
     /// Reason for the revision; at most 500 bytes.
     #[param(value_type = Option<String>, nullable = false, max_length = 500)]
     pub message: String,
@@ -118,6 +121,9 @@ pub struct ReplaceQuery {
     /// Allow PersistentVolumeClaims and generated Secrets that are no longer in the files to be deleted.
     #[param(value_type = Option<bool>, nullable = false)]
     pub prune_volumes: bool,
+    /// Also delete CustomResourceDefinitions with all their objects, and Namespaces with their content.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub prune_cluster_wide: bool,
     /// Allow more than half of the objects to be deleted.
     #[param(value_type = Option<bool>, nullable = false)]
     pub confirm_prune: bool,
@@ -151,6 +157,9 @@ pub struct ReplaceQuery {
     /// Author of the commit; at most 500 bytes.
     #[param(value_type = Option<String>, nullable = false, max_length = 500)]
     pub author: String,
+    /// Chart from a repository, with its exact version and its digest.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub chart: String,
     /// Reason for the revision; at most 500 bytes.
     #[param(value_type = Option<String>, nullable = false, max_length = 500)]
     pub message: String,
@@ -182,6 +191,9 @@ pub struct DeleteQuery {
     /// Also delete the volume claims and generated Secrets that have no mark to keep, even if the task is already deleted.
     #[param(value_type = Option<bool>, nullable = false)]
     pub prune_volumes: bool,
+    /// Also delete CustomResourceDefinitions with all their objects, and Namespaces with their content.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub prune_cluster_wide: bool,
     /// Leave all objects in the cluster.
     #[param(value_type = Option<bool>, nullable = false)]
     pub keep_objects: bool,
@@ -221,6 +233,7 @@ impl SubmitQuery {
         Ok(Options {
             delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?,
             provenance: check_provenance(Provenance {
+                chart: self.chart.clone(),
                 commit,
                 uncommitted,
                 author,
@@ -312,6 +325,7 @@ impl ReplaceQuery {
         Ok(Options {
             delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?,
             provenance: check_provenance(Provenance {
+                chart: self.chart.clone(),
                 commit,
                 uncommitted,
                 author,
@@ -326,6 +340,7 @@ impl ReplaceQuery {
             keep_objects: self.keep_objects,
             no_prune: self.no_prune,
             stable_for_seconds,
+            prune_cluster_wide: self.prune_cluster_wide,
             prune_volumes,
             confirm_prune,
             rotate_credentials,
@@ -411,6 +426,7 @@ fn check_provenance(provenance: Provenance) -> Result<Provenance, HttpError> {
 
     for (name, text) in [
         ("author", author),
+        ("chart", &provenance.chart),
         ("message", message),
         ("followed_path", followed_path),
         ("fingerprint", fingerprint),

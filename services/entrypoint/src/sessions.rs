@@ -190,6 +190,7 @@ async fn read_session(
     let tenant = caller.tenant.name.clone();
     let namespace = caller.tenant.default_namespace().to_owned();
     Ok(Json(CurrentSession {
+        cluster_wide: caller.tenant.cluster_wide,
         person: caller.actor,
         token_name,
         tenant,

@@ -96,7 +96,7 @@ pub enum Command {
     /// If the Job has failed the latest revision, that revision continues after it.
     #[cfg(feature = "full")]
     Rerun(RerunOptions),
-    /// Let the canary of a task replace the old pods.
+    /// Let the canary of a task replace the old pods, or release a commit of an Application with --commit.
     #[cfg(feature = "full")]
     Approve(ApproveOptions),
     /// Give a task the images that another task runs, if that one is healthy now.

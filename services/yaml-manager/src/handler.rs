@@ -59,7 +59,10 @@ impl SubmissionHandler {
         self.run_on_core(move || {
             let mut problems = manifests::check_rendered(&earlier, &tenant);
             if problems.is_empty() {
-                return Rendering { problems, rendered: Some(earlier) };
+                // A tenant that has become the cluster's administrator may have to prune what only that can delete.
+                let run_as = manifests::impersonated_user(&tenant);
+                let rendered = Rendered { run_as, cluster_wide: tenant.cluster_wide, ..earlier };
+                return Rendering { problems, rendered: Some(rendered) };
             }
 
             let message = format!(

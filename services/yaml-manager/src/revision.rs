@@ -258,6 +258,7 @@ impl SubmissionHandler {
     ) -> Result<Rendering, HandlerError> {
         let placement = Placement {
             namespace: command.options.namespace,
+            served_kinds: command.options.served_kinds,
             earlier,
         };
         let Rendering {

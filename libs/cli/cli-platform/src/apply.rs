@@ -13,11 +13,8 @@ use cli_runs::{find, progress::KnownObjects, wait};
 use client::{Accepted, Client, RevisionOptions, Upload};
 use jiff::Timestamp;
 use manifests::Defaults;
-use schema::kinds::ALLOWED_KINDS;
-use serde_json::Value;
 use task_model::{
-    ExtraKind, Problem, Provenance, Rendered, Revision, SourceFile, State, TaskName, TaskStatus,
-    Tenant, access::Policy,
+    Problem, Provenance, Rendered, Revision, State, TaskName, TaskStatus, Tenant, access::Policy,
 };
 
 use crate::{
@@ -40,7 +37,8 @@ const SERVER_DEPENDENT_PROBLEMS: [&str; 4] = [
 ];
 
 /// Runs the command `apply`.
-pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> CommandResult {
+pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> CommandResult {
+    let pulled = options.chart.pull_into(&mut options.files).await?;
     let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?
         .regenerating(&options.regenerate);
     let name = options
@@ -52,23 +50,35 @@ pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> Command
         namespace,
         ..options.revision_options.into()
     };
-    let paths = input.list_paths();
+    let mut paths = input.list_paths();
+    paths.retain(|path| pulled.as_ref().is_none_or(|chart| chart.path != *path));
     let reading = Box::pin(input.read_for_task(
         client,
         name.as_ref().map(TaskName::as_str),
         &revision_options,
     ));
-    let (sources, commit) = tokio::join!(reading, find_commit(&paths));
+    let finding = async {
+        if paths.is_empty() {
+            Provenance::default()
+        } else {
+            find_commit(&paths).await
+        }
+    };
+    let (sources, commit) = tokio::join!(reading, finding);
     let mut sources = sources?;
     let provenance = Provenance {
         message: options.message.unwrap_or_default(),
+        chart: pulled
+            .as_ref()
+            .map(|chart| task_model::provenance::shorten_text(&chart.description))
+            .unwrap_or_default(),
         ..commit
     };
     check::require_text(&sources, ui)?;
     let rendered = if options.no_check {
         None
     } else {
-        check_manifests(&sources, &options.chart, ui)?
+        check_manifests(client, &sources, &options.chart, ui).await?
     };
     check::print_warnings(&sources, ui);
     let (client, found) = match &name {
@@ -208,13 +218,31 @@ fn missing_revision(name: Option<&TaskName>, revision: Revision) -> Failure {
 }
 
 /// Checks everything that does not depend on the tenant, and returns the objects. Prints errors to stderr.
-fn check_manifests(
+async fn check_manifests(
+    client: &Client,
     sources: &Sources,
     options: &ChartOptions,
     ui: &Ui,
 ) -> Result<Option<Rendered>, Failure> {
-    let tenant = options.place_tenant(unrestricted_tenant(&sources.files));
-    let checked = check::check_sources(sources, &tenant, Defaults::Add);
+    let check = |cluster_wide| {
+        let tenant = options.place_tenant(Tenant {
+            cluster_wide,
+            ..unrestricted_tenant()
+        });
+        check::check_sources(sources, &tenant, Defaults::Add, check::UnknownKinds::Assume)
+    };
+
+    // Most tasks need no request. If the server does not answer, the errors are shown.
+    let mut checked = check(sources.is_cluster_wide);
+    if checked.rendered.is_none()
+        && !sources.is_cluster_wide
+        && client
+            .get_session()
+            .await
+            .is_ok_and(|session| session.cluster_wide)
+    {
+        checked = check(true);
+    }
     let errors: Vec<&Problem> = checked.problems.iter().filter(|p| p.is_error()).collect();
     if errors.is_empty() {
         return Ok(checked.rendered);
@@ -239,14 +267,15 @@ fn check_manifests(
 }
 
 /// Returns a tenant with every permission that these files could need. Problems that remain concern every tenant.
-fn unrestricted_tenant(files: &[SourceFile]) -> Tenant {
+fn unrestricted_tenant() -> Tenant {
     use task_model::access::Capability::{
-        AnyIngressHost, ControlPlaneTolerations, ExternalIps, ExternalName, IngressSnippets,
-        LoadBalancer, NodeName, NodePort, PriorityClassName, SchedulerName,
+        AnyIngressHost, ControlPlaneTolerations, DaemonSet, ExternalIps, ExternalName,
+        IngressSnippets, LoadBalancer, NodeName, NodePort, PriorityClassName, SchedulerName,
     };
     let allow = [
         AnyIngressHost,
         ControlPlaneTolerations,
+        DaemonSet,
         ExternalIps,
         ExternalName,
         IngressSnippets,
@@ -259,32 +288,6 @@ fn unrestricted_tenant(files: &[SourceFile]) -> Tenant {
     Tenant {
         policy: Policy::Privileged,
         allow: allow.into(),
-        extra_kinds: find_custom_kinds(files),
         ..Tenant::local()
     }
-}
-
-/// Returns the custom resources in the files. Only the server knows which of them the tenant may use.
-fn find_custom_kinds(files: &[SourceFile]) -> Vec<ExtraKind> {
-    let define = |object: Value| {
-        let api_version = object["apiVersion"].as_str()?;
-        let kind = object["kind"].as_str()?;
-        let (group, _) = api_version.split_once('/')?;
-        let is_custom = group.contains('.') && !group.ends_with(".k8s.io");
-        // Extra kinds cannot have the name of a kind that every task may contain.
-        if !is_custom || ALLOWED_KINDS.iter().any(|known| known.kind == kind) {
-            return None;
-        }
-        let name = format!("{}s.{group}", kind.to_lowercase()).parse().ok()?;
-        Some(ExtraKind {
-            name,
-            kind: kind.to_owned(),
-            api_versions: vec![api_version.to_owned()],
-        })
-    };
-    files
-        .iter()
-        .flat_map(|file| manifests::parse_objects(file).objects)
-        .filter_map(define)
-        .collect()
 }

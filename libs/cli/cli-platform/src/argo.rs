@@ -1,9 +1,14 @@
 //! Reads the `source` of an Application of Argo CD, and the files next to the manifests that override it.
 
+mod allowed;
 mod application;
 mod fields;
+mod generators;
+mod kustomize;
 mod object_rules;
 mod plain_files;
+mod source;
+mod templates;
 #[cfg(test)]
 mod tests;
 
@@ -13,10 +18,16 @@ use cli_base::failure::Failure;
 use serde_json::Value;
 
 pub use self::{
-    application::{Application, Skip, read_application},
+    allowed::is_allowed,
+    application::{Application, ReadingRules, Skip, name_task, read_application},
     fields::Pruning,
+    generators::{GitFiles, expand_set},
+    kustomize::edit_kustomization,
     object_rules::ObjectRules,
+    plain_files::FileFilter,
     plain_files::read_plain_files,
+    source::{GitRevision, Origin, Source},
+    templates::TemplateCache,
 };
 use crate::sources::read_documents;
 
@@ -37,10 +48,16 @@ pub struct SourceSettings {
     pub values: String,
     /// Options for Helm that override both.
     pub parameters: Vec<String>,
+    /// Further options for Helm.
+    pub helm_options: Vec<String>,
     /// Keys whose values are the contents of files.
     pub file_parameters: Vec<(String, PathBuf)>,
     /// True if subfolders count, which makes the folder one of plain files.
     pub recursive: bool,
+    /// Patterns for the files of such a folder.
+    pub filter: FileFilter,
+    /// Options of kustomize, which make the folder an overlay; null without any.
+    pub kustomize: Value,
     /// Fields without which the objects would differ from those of Argo CD.
     pub unsupported: Vec<String>,
 }
@@ -66,7 +83,12 @@ pub fn read_settings(folder: &Path, name: &str, source: &Value) -> Result<Source
         let Some(patch) = read_documents(file)?.into_iter().next() else {
             continue;
         };
-        if let Some(field) = parse_source(&patch).unsupported.first() {
+        // Outside `follow`, the kustomization is the user's own file, which Marea does not edit.
+        let mut settings = parse_source(&patch);
+        settings.unsupported.extend(
+            list_fields(&settings.kustomize).map(|(field, _)| format!("kustomize.{field}")),
+        );
+        if let Some(field) = settings.unsupported.first() {
             return Err(Failure::failed(format!(
                 "{} overrides `{field}`, which Marea cannot honor; move that into the manifests, and delete the file",
                 file.display()
@@ -89,28 +111,35 @@ fn merge_patch(target: &mut Value, patch: Value) {
     }
 }
 
-fn parse_source(source: &Value) -> SourceSettings {
+/// Returns the settings of a source by itself.
+pub fn parse_source(source: &Value) -> SourceSettings {
     let mut settings = SourceSettings::default();
     for (key, value) in list_fields(source) {
         match key.to_lowercase().as_str() {
-            "repourl" | "path" | "targetrevision" | "name" | "ref" => {}
+            "repourl" | "path" | "chart" | "targetrevision" | "name" | "ref" => {}
             "helm" if value.is_object() => settings.add_helm(value),
-            "directory" | "kustomize" if value.is_object() => {
-                for (field, value) in list_fields(value) {
-                    match (key, field, value) {
-                        ("directory", "recurse", Value::Bool(true)) => settings.recursive = true,
-                        _ => settings.unsupported.push(format!("{key}.{field}")),
-                    }
+            "kustomize" if value.is_object() => {
+                settings
+                    .unsupported
+                    .extend(kustomize::list_unsupported(value));
+                if list_fields(value).next().is_some() {
+                    settings.kustomize = value.clone();
                 }
             }
+            "directory" if value.is_object() => settings.add_directory(value),
             _ => settings.unsupported.push(key.to_owned()),
         }
     }
 
-    if settings.has_helm && settings.recursive {
+    if settings.has_helm && settings.has_directory() {
         settings
             .unsupported
             .push("directory beside helm".to_owned());
+    }
+    if !settings.kustomize.is_null() && (settings.has_helm || settings.has_directory()) {
+        settings
+            .unsupported
+            .push("kustomize beside helm or directory".to_owned());
     }
     // Even an empty one selects a plugin.
     if source["plugin"]
@@ -123,6 +152,33 @@ fn parse_source(source: &Value) -> SourceSettings {
 }
 
 impl SourceSettings {
+    /// Returns the files that Helm reads for it.
+    pub fn list_files(&self) -> impl Iterator<Item = &Path> {
+        self.value_files
+            .iter()
+            .chain(self.file_parameters.iter().map(|(_, file)| file))
+            .map(PathBuf::as_path)
+    }
+
+    /// Returns true if it has settings that make the folder one of plain files.
+    pub fn has_directory(&self) -> bool {
+        self.recursive || self.filter != FileFilter::default()
+    }
+
+    fn add_directory(&mut self, directory: &Value) {
+        for (field, value) in list_fields(directory) {
+            match (field, value) {
+                ("recurse", Value::Bool(true)) => self.recursive = true,
+                ("include", Value::String(pattern)) if FileFilter::is_valid(pattern) => {
+                    self.filter.include.clone_from(pattern)
+                }
+                ("exclude", Value::String(pattern)) if FileFilter::is_valid(pattern) => {
+                    self.filter.exclude.clone_from(pattern)
+                }
+                _ => self.unsupported.push(format!("directory.{field}")),
+            }
+        }
+    }
     fn add_helm(&mut self, helm: &Value) {
         for (key, value) in list_fields(helm) {
             self.has_helm = true;
@@ -161,21 +217,34 @@ impl SourceSettings {
                 }
             }
             "skipcrds" => self.skips_crds = value.as_bool()?,
-            "version" if value == "v3" => {}
+            "version" if value == "v3" || value == "v4" => {}
+            "skipschemavalidation" => self
+                .helm_options
+                .push("--skip-schema-validation".to_owned()),
             // Without these, a rendering may fail, but it gives no other objects.
-            "skiptests" | "passcredentials" | "skipschemavalidation" => {}
+            "skiptests" | "passcredentials" => {}
             _ => return None,
         }
         Some(())
     }
 }
 
-/// Returns `None` for an address, a pattern, or a path in another source.
+/// Returns the `ref` of another source and the path in it, for `$REF/PATH`.
+pub fn split_reference(file: &Path) -> Option<(&str, &str)> {
+    file.to_str()?.strip_prefix('$')?.split_once('/')
+}
+
+/// Returns `None` for an address, a pattern, a variable, or a path that may lead out of another source.
 fn parse_path(value: &Value) -> Option<PathBuf> {
-    value
-        .as_str()
-        .filter(|path| !path.contains("://") && !path.contains(['$', '*']))
-        .map(PathBuf::from)
+    let path = value.as_str()?;
+    let own = match split_reference(Path::new(path)) {
+        Some((_, inner)) if inner.starts_with('/') || inner.split('/').any(|part| part == "..") => {
+            return None;
+        }
+        Some((_, inner)) => inner,
+        None => path,
+    };
+    (!own.contains("://") && !own.contains(['$', '*'])).then(|| path.into())
 }
 
 /// Returns the option for Helm; `None` if the value needs a variable of Argo CD.

@@ -8,7 +8,7 @@ use cli_base::{
     ui::{Tone, Ui, format_count},
 };
 use cli_runs::{problems::format_problem, progress::placeholder_id};
-use manifests::{Defaults, check_syntax, render};
+use manifests::{Defaults, render};
 use serde_json::json;
 use task_model::{Problem, Rendered, Tenant, access::Policy};
 
@@ -22,6 +22,25 @@ pub struct CheckResult {
     pub rendered: Option<Rendered>,
 }
 
+/// Treatment of custom kinds that only a cluster knows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UnknownKinds {
+    /// They are errors.
+    Refuse,
+    /// They count as served, and as allowed for the tenant.
+    Assume,
+}
+
+impl UnknownKinds {
+    fn of(tenant: &Tenant) -> Self {
+        if tenant.cluster_wide {
+            Self::Assume
+        } else {
+            Self::Refuse
+        }
+    }
+}
+
 impl CheckResult {
     /// Returns the number of objects that would be applied.
     pub fn count_objects(&self) -> usize {
@@ -30,16 +49,26 @@ impl CheckResult {
 }
 
 /// Checks files like the server does for this tenant.
-pub fn check_sources(sources: &Sources, tenant: &Tenant, defaults: Defaults) -> CheckResult {
+pub fn check_sources(
+    sources: &Sources,
+    tenant: &Tenant,
+    defaults: Defaults,
+    kinds: UnknownKinds,
+) -> CheckResult {
     let mut problems = sources.problems.clone();
     // If no file is readable, its problem is enough; `check_syntax` would add that no files were sent.
+    let mut tenant = tenant.clone();
     if !sources.files.is_empty() || problems.is_empty() {
-        problems.extend(check_syntax(&sources.files));
+        let outline = manifests::read_outline(&sources.files);
+        if kinds == UnknownKinds::Assume {
+            tenant.extra_kinds = outline.assume_kinds();
+        }
+        problems.extend(outline.problems);
     }
     let mut rendered = None;
     if !problems.iter().any(Problem::is_error) {
         // Also reports the warnings of `check_syntax`, so its problems replace the earlier ones.
-        let rendering = render(&sources.files, tenant, placeholder_id(), defaults);
+        let rendering = render(&sources.files, &tenant, placeholder_id(), defaults);
         problems = rendering.problems;
         rendered = rendering.rendered;
     }
@@ -73,11 +102,14 @@ pub fn print_warnings(sources: &Sources, ui: &Ui) {
 
 /// Runs the command `check`.
 pub async fn run(options: &CheckOptions, ui: &mut Ui) -> CommandResult {
-    let sources = ManifestInput::new(&options.files, options.recursive, &options.chart)?
-        .read_for_check()
+    let mut files = options.files.clone();
+    let _pulled = options.chart.pull_into(&mut files).await?;
+    let sources = ManifestInput::new(&files, options.recursive, &options.chart)?
+        .read_for_check(options.cluster_wide)
         .await?;
     let tenant = options.chart.place_tenant(Tenant {
         policy: options.policy.into(),
+        cluster_wide: options.cluster_wide,
         ..Tenant::local()
     });
     let defaults = if options.no_defaults {
@@ -85,7 +117,7 @@ pub async fn run(options: &CheckOptions, ui: &mut Ui) -> CommandResult {
     } else {
         Defaults::Add
     };
-    let checked = check_sources(&sources, &tenant, defaults);
+    let checked = check_sources(&sources, &tenant, defaults, UnknownKinds::of(&tenant));
     let errors = checked.problems.iter().filter(|p| p.is_error()).count();
     let added = options
         .diff
@@ -118,7 +150,13 @@ fn diff_defaults(sources: &Sources, tenant: &Tenant, checked: &CheckResult) -> O
         policy: Policy::Privileged,
         ..tenant.clone()
     };
-    let plain = check_sources(sources, &unrestricted, Defaults::Omit).rendered?;
+    let plain = check_sources(
+        sources,
+        &unrestricted,
+        Defaults::Omit,
+        UnknownKinds::of(tenant),
+    )
+    .rendered?;
     Some(revision_diff::join_diffs(
         &revision_diff::compare_revisions(&plain, checked.rendered.as_ref()?),
     ))

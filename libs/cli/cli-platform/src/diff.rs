@@ -72,7 +72,12 @@ async fn diff_revisions(
 }
 
 /// Compares files with the objects in the cluster. Returns true if they differ.
-async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Result<bool, Failure> {
+async fn diff_cluster(
+    client: &Client,
+    mut options: DiffOptions,
+    ui: &mut Ui,
+) -> Result<bool, Failure> {
+    let _pulled = options.chart.pull_into(&mut options.files).await?;
     let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?
         .regenerating(&options.regenerate);
     let default_name = input.find_default_name();

@@ -3,29 +3,37 @@
 //! A task's history is the only state. Each check reads the task before the repository, and sends its revision only if
 //! the task has not changed since. So no copy applies a commit twice, or an older commit after a newer one.
 
-mod address;
+pub(crate) mod address;
 mod applications;
+mod approval;
 mod branches;
 mod check;
 mod checkout;
+mod children;
 mod conflicts;
 mod decision;
+mod dry_run;
 mod fingerprint;
+mod folder;
 mod hand_over;
 mod head;
 mod inputs;
 mod once;
 mod output;
+mod overview;
+mod remotes;
 mod render;
 mod repair;
 mod repository;
 mod rounds;
 mod siblings;
 mod snapshot;
+mod sources;
 mod subject;
 mod task;
 #[cfg(test)]
 mod tests;
+mod waves;
 
 use std::{collections::BTreeSet, pin::pin};
 
@@ -49,6 +57,9 @@ use self::{
 };
 use crate::options::FollowOptions;
 
+/// Pause before the Applications that wait for an earlier sync wave are checked again.
+const WAVE_PAUSE: std::time::Duration = std::time::Duration::from_secs(3);
+
 /// Runs the command `follow`.
 pub async fn run(client: &Client, options: &FollowOptions, ui: &mut Ui) -> CommandResult {
     repository::require_git().await?;
@@ -59,7 +70,9 @@ pub async fn run(client: &Client, options: &FollowOptions, ui: &mut Ui) -> Comma
     // As the first process of a container, the program would ignore a signal without a handler.
     let mut terminate = signal(SignalKind::terminate())?;
     let follow = async {
-        if options.once {
+        if options.dry_run {
+            dry_run::run(client, rounds, ui).await
+        } else if options.once {
             SingleRun::new(client, options, rounds, printer)
                 .run(ui)
                 .await
@@ -72,7 +85,7 @@ pub async fn run(client: &Client, options: &FollowOptions, ui: &mut Ui) -> Comma
         _ = terminate.recv() => "SIGTERM",
         Ok(()) = tokio::signal::ctrl_c() => "Ctrl-C",
     };
-    if options.once {
+    if options.once || options.dry_run {
         Err(Failure::new(
             Exit::Interrupted,
             format!("ended by {signal}"),
@@ -98,11 +111,12 @@ async fn follow_always(
 
     // Later rounds do not wait for a slow check, so it holds up no other task.
     let mut running = FuturesUnordered::new();
+    let mut settled = BTreeSet::new();
+    let mut next_round = tokio::time::Instant::now();
     loop {
         let mut ended = vec![];
         let checks = {
-            let none = BTreeSet::new();
-            let mut beginning = Box::pin(rounds.begin_checks(&none, &mut printer));
+            let mut beginning = Box::pin(rounds.begin_checks(&settled, &mut printer));
             loop {
                 tokio::select! {
                     checks = &mut beginning => break checks,
@@ -112,7 +126,10 @@ async fn follow_always(
         };
         running.extend(checks.into_iter().map(run_check));
 
-        let mut pause = pin!(sleep(options.every));
+        if settled.is_empty() {
+            next_round = tokio::time::Instant::now() + options.every;
+        }
+        let mut pause = pin!(tokio::time::sleep_until(next_round));
         loop {
             for (follower, result) in ended.drain(..) {
                 let name = &follower.subject().name;
@@ -130,10 +147,23 @@ async fn follow_always(
                 } else {
                     printer.print_result(name, &result, ui)?;
                 }
-                rounds.end_check(follower);
+                rounds.end_check(follower, &result);
             }
+            if running.is_empty() {
+                rounds.report_applications(&mut printer).await;
+            }
+
+            let early = rounds.list_settled();
             tokio::select! {
-                () = &mut pause => break,
+                () = &mut pause => {
+                    rounds.report_applications(&mut printer).await;
+                    settled.clear();
+                    break;
+                }
+                () = sleep(WAVE_PAUSE), if early.is_some() => {
+                    settled = early.unwrap_or_default();
+                    break;
+                }
                 Some(check) = running.next() => ended.push(check),
             }
         }

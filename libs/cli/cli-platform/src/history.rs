@@ -59,9 +59,14 @@ pub async fn run(client: &Client, options: &HistoryOptions, ui: &mut Ui) -> Comm
 }
 
 fn print_revisions(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
-    let mut table = Table::new(&[
+    let mut columns = vec![
         "REVISION", "TIME", "WHO", "OUTCOME", "IMAGES", "COMMIT", "MESSAGE",
-    ]);
+    ];
+    let has_charts = revisions
+        .iter()
+        .any(|entry| !entry.provenance.chart.is_empty());
+    columns.extend(has_charts.then_some("CHART"));
+    let mut table = Table::new(&columns);
     for entry in revisions {
         let mut images = entry.describe_images();
         if images.len() > MAX_IMAGES && ui.format != OutputFormat::Wide {
@@ -88,7 +93,7 @@ fn print_revisions(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
                 text.into()
             }
         };
-        table.row(vec![
+        let mut row = vec![
             entry.revision.to_string().into(),
             format_time(entry.time).into(),
             or_dash(if author.is_empty() {
@@ -100,7 +105,9 @@ fn print_revisions(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
             or_dash(images.join(", ")),
             or_dash(entry.provenance.format_commit()),
             or_dash(message.collect::<Vec<_>>().join(": ")),
-        ]);
+        ];
+        row.extend(has_charts.then(|| or_dash(entry.provenance.chart.clone())));
+        table.row(row);
     }
     Ok(table.print(ui)?)
 }

@@ -1,6 +1,7 @@
 //! The commands of `marea` for manifests, scaling rules, versions and administration.
 
 pub mod apply;
+mod approve_commit;
 mod argo;
 pub mod audit_log;
 pub mod check;

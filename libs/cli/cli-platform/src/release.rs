@@ -16,7 +16,7 @@ pub async fn restart_task(client: &Client, options: RestartOptions, ui: &mut Ui)
     if !status
         .objects
         .iter()
-        .any(|known| Kind::named(&known.object.kind).has_rollouts())
+        .any(|known| Kind::of(&known.object.api_version, &known.object.kind).has_rollouts())
     {
         return Err(Failure::failed(format!(
             "task {} has no Deployment or StatefulSet to restart",
@@ -47,6 +47,16 @@ pub async fn approve_canary(
     options: &ApproveOptions,
     ui: &mut Ui,
 ) -> CommandResult {
+    if let Some(commit) = &options.commit {
+        return Box::pin(crate::approve_commit::run(
+            client,
+            options,
+            &commit.to_lowercase(),
+            ui,
+        ))
+        .await;
+    }
+
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
     let applying = status
         .revisions

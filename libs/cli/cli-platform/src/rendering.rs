@@ -12,6 +12,7 @@ pub mod kustomization;
 mod lookups;
 mod objects;
 mod overlay;
+pub mod repository;
 mod secret_copies;
 mod source;
 #[cfg(test)]
@@ -27,13 +28,14 @@ use client::{Client, RevisionOptions, Upload};
 use serde_json::Value;
 use task_model::{Problem, Revision, SourceFile, State, Tenant, limits::MAX_FILES};
 
-pub use self::overlay::FileAccess;
+use self::definitions::DefinitionRule;
 use self::{
     cluster::ClusterView,
     helm::Release,
     source::{FinalOutput, Program, Source},
     values::ChartValues,
 };
+pub use self::{definitions::list_resources, helm::prepare_without_cluster, overlay::FileAccess};
 use crate::{
     argo,
     options::{ChartOptions, RegenerateTarget},
@@ -56,6 +58,8 @@ struct RenderedFile {
 #[derive(Default)]
 struct ProgramOutput {
     files: Vec<RenderedFile>,
+    /// Files of a chart's folders `crds` that the task gets.
+    definitions: Vec<RenderedFile>,
     /// False if a second rendering is certain to be equal.
     may_vary: bool,
     /// True if the chart may call `now`.
@@ -86,6 +90,10 @@ pub struct CheckoutContext {
     pub root: Option<PathBuf>,
     /// `source` of an Application of Argo CD; null without one.
     pub source: Value,
+    /// Name of the Application, which is also that of its release.
+    pub application: Option<String>,
+    /// Top folders of the Application's sources, by their `ref`.
+    pub references: std::collections::BTreeMap<String, PathBuf>,
     /// Files that kustomize may load.
     pub access: FileAccess,
     /// True if a kustomization takes precedence over a `Chart.yaml` in the same folder, as in Argo CD.
@@ -194,7 +202,7 @@ impl<'a> ManifestInput<'a> {
     }
 
     /// Reads the manifests without a server. A chart is rendered as an installation.
-    pub async fn read_for_check(&self) -> Result<Sources, Failure> {
+    pub async fn read_for_check(&self, is_cluster_wide: bool) -> Result<Sources, Failure> {
         let name = match self.find_chart() {
             Some(chart) => DefaultName::from_arguments(&[chart.to_owned()]),
             None => self.find_default_name(),
@@ -207,6 +215,11 @@ impl<'a> ManifestInput<'a> {
         self.read(&Release {
             name,
             namespace: tenant.default_namespace(),
+            definitions: if is_cluster_wide {
+                &DefinitionRule::Apply
+            } else {
+                &DefinitionRule::Require
+            },
             is_upgrade: false,
             revision: 1,
             cluster: None,
@@ -232,6 +245,7 @@ impl<'a> ManifestInput<'a> {
                 .read(&Release {
                     name,
                     namespace: "",
+                    definitions: &DefinitionRule::Require,
                     is_upgrade: false,
                     revision: 1,
                     cluster: None,
@@ -240,12 +254,31 @@ impl<'a> ManifestInput<'a> {
         }
 
         let (task, session) = tokio::join!(find_task_by_name(client, name), client.get_session());
-        let task = task?.filter(|task| task.state != State::RolledBack);
+        let (task, session) = (task?, session?);
+        let definitions = if !session.cluster_wide {
+            DefinitionRule::Require
+        } else if options.take_over {
+            DefinitionRule::Apply
+        } else {
+            let own = task.iter().flat_map(|task| {
+                task.objects
+                    .iter()
+                    .map(|status| &status.object)
+                    .chain(&task.kept)
+            });
+            DefinitionRule::ApplyOwn(
+                own.filter(|object| object.namespace.is_empty())
+                    .map(|object| object.name.clone())
+                    .collect(),
+            )
+        };
+
+        let task = task.filter(|task| task.state != State::RolledBack);
         let namespace = self
             .chart_options
             .namespace
             .clone()
-            .unwrap_or(session?.namespace);
+            .unwrap_or(session.namespace);
         let is_upgrade = task
             .as_ref()
             .is_some_and(|task| task.live_revision.is_some());
@@ -263,6 +296,7 @@ impl<'a> ManifestInput<'a> {
             is_upgrade,
             revision: self.revision.unwrap_or(next),
             cluster: Some(&cluster),
+            definitions: &definitions,
         };
         let sources = self.read(&release).await?;
 
@@ -321,19 +355,20 @@ impl<'a> ManifestInput<'a> {
 
     async fn read(&self, release: &Release<'_>) -> Result<Sources, Failure> {
         let mut sources = Sources::default();
+        sources.is_cluster_wide = !matches!(release.definitions, DefinitionRule::Require);
         let mut unused = self.regenerate.to_vec();
         for path in &self.arguments {
-            let settings = argo::read_settings(path, release.name, &self.checkout.source)?;
+            let application = self.checkout.application.as_deref().unwrap_or(release.name);
+            let settings = argo::read_settings(path, application, &self.checkout.source)?;
             let main_file = kustomization::find_main_file(path);
             let mut release = *release;
             let program = if self.is_chart(path) {
                 sources
                     .warnings
-                    .extend(values::describe_overrides(path, release.name));
-                release.name = settings.release_name.as_deref().unwrap_or(release.name);
-                let root = self.checkout.root.as_deref();
+                    .extend(values::describe_overrides(path, application));
+                release.name = settings.release_name.as_deref().unwrap_or(application);
                 Program::Helm {
-                    values: ChartValues::new(path, &settings, self.chart_options, root)?,
+                    values: ChartValues::new(path, &settings, self.chart_options, &self.checkout)?,
                     skips_definitions: self.chart_options.skip_crds,
                 }
             } else if let Some(main_file) = &main_file {
@@ -373,7 +408,8 @@ impl<'a> ManifestInput<'a> {
 
 /// Adds the objects of a chart or an overlay.
 fn add_output(sources: &mut Sources, argument: &Path, output: FinalOutput) -> Result<(), Failure> {
-    let mut files = output.files;
+    let mut files = output.definitions;
+    files.extend(output.files);
     if files.iter().all(|file| is_blank(&file.content)) {
         return Err(Failure::failed(format!(
             "{} renders no object, so nothing was sent",
@@ -437,6 +473,14 @@ fn parse_text(text: &str) -> manifests::ParsedObjects {
 /// Returns the valid documents of a text.
 pub fn parse_documents(text: &str) -> Vec<Value> {
     parse_text(text).objects
+}
+
+/// Returns objects as the documents of a file.
+pub fn write_documents(objects: &[Value]) -> String {
+    objects
+        .iter()
+        .flat_map(|object| ["---\n".to_owned(), manifests::to_yaml(object)])
+        .collect()
 }
 
 /// Returns the first document of a file, such as `Chart.yaml`; null if it cannot be read.

@@ -37,6 +37,8 @@ pub struct Sources {
     pub warnings: Vec<Problem>,
     /// True if the next rendering gives other objects.
     pub varies: bool,
+    /// True if the server has said that the tenant may apply every kind.
+    pub is_cluster_wide: bool,
     /// True if a chart may use `.Release.Revision`.
     pub counts_revisions: bool,
     /// Value of `.Release.Revision`, if a chart may use it.

@@ -1,6 +1,7 @@
 //! `tenant`: commands for tenants and their permissions.
 
 mod deletion;
+mod grants;
 mod uses;
 
 use cli_base::{
@@ -66,7 +67,13 @@ fn list_permissions(tenant: &Tenant) -> String {
         .flatten()
         .filter_map(|feature| feature.as_str());
     let kinds = tenant.extra_kinds.iter().map(|kind| kind.name.as_str());
-    features.chain(kinds).collect::<Vec<_>>().join(",")
+    let cluster_wide = tenant.cluster_wide.then_some("cluster-wide");
+    cluster_wide
+        .into_iter()
+        .chain(features)
+        .chain(kinds)
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 async fn show_tenant(client: &Client, name: &TenantName, ui: &mut Ui) -> CommandResult {
@@ -107,6 +114,7 @@ async fn set_tenant(
         Err(error) => return Err(error.into()),
     };
     let inherit_tasks = fields.inherit_tasks;
+    let stored = tenant.clone();
     apply_options(&mut tenant, fields);
     if tenant.namespaces.is_empty() {
         return Err(Failure::usage(format!(
@@ -114,7 +122,24 @@ async fn set_tenant(
             tenant.name
         )));
     }
-    client.put_tenant(&tenant, inherit_tasks).await?;
+    match client.put_tenant(&tenant, inherit_tasks).await {
+        Err(error) if grants::can_remedy(&error) => {
+            // The server shows only the namespaces of a stored tenant.
+            if stored.namespaces != tenant.namespaces {
+                client
+                    .put_tenant(
+                        &Tenant {
+                            extra_kinds: vec![],
+                            ..tenant.clone()
+                        },
+                        inherit_tasks,
+                    )
+                    .await?;
+            }
+            grants::grant_kinds(client, &tenant).await?;
+        }
+        result => drop(result?),
+    }
     if !tenant.extra_kinds.is_empty() {
         // The server has completed the definitions.
         tenant = client.tenant(tenant.name.as_str()).await?;
@@ -160,6 +185,7 @@ fn apply_options(tenant: &mut Tenant, fields: TenantOptions) {
             .filter(|domain| !domain.is_empty())
             .collect();
     }
+    tenant.cluster_wide = fields.cluster_wide.unwrap_or(tenant.cluster_wide);
     tenant.policy = fields.policy.map_or(tenant.policy, Policy::from);
     tenant.max_replicas = fields.max_replicas.unwrap_or(tenant.max_replicas);
     tenant.max_tasks = fields.max_tasks.unwrap_or(tenant.max_tasks);

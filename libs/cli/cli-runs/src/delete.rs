@@ -103,9 +103,11 @@ async fn request_deletion(
     let deletion = DeletionOptions {
         keep_objects: options.keep_objects,
         prune_volumes: options.prune_volumes,
+        prune_cluster_wide: options.prune_cluster_wide,
         if_match: None,
     };
-    let deletes_kept = options.prune_volumes && !status.kept.is_empty();
+    let deletes_kept =
+        (options.prune_volumes || options.prune_cluster_wide) && !status.kept.is_empty();
     if status.state == State::RolledBack && !deletes_kept {
         let text = match options.purge {
             true => client

@@ -41,5 +41,15 @@ pub fn print_explanation(
         );
         ui.print_line(ui.paint(Tone::Dim, text))?;
     }
+
+    let is_container = |kind: &str| ["Namespace", "CustomResourceDefinition"].contains(&kind);
+    if can_prune && status.kept.iter().any(|object| is_container(&object.kind)) {
+        let text = format!(
+            "definitions and Namespaces are kept with the objects that they hold, for the next task named {}\n\
+             to delete those without a mark to keep, other tasks' objects or volumes: {} delete {} --prune-cluster-wide",
+            status.name, ui.program, status.id
+        );
+        ui.print_line(ui.paint(Tone::Dim, text))?;
+    }
     Ok(())
 }

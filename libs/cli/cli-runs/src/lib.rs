@@ -2,6 +2,7 @@
 //!
 //! They talk to a server only through `client`. Runs on this computer are the work of the crate `pieces`.
 
+mod applications;
 mod bucket;
 pub mod clean;
 pub mod delete;

@@ -43,7 +43,22 @@ pub async fn run(client: &Client, options: &ListOptions, ui: &mut Ui) -> Command
         .filter_map(|(id, followed)| Some((id, followed.stalled.as_ref()?)))
         .collect();
 
-    if ui.print_json_or_yaml(&json!({ "tasks": tasks, "more": more, "stalled": stalls }))? {
+    let mut applications = vec![];
+    if ui.format != OutputFormat::Name && options.state.is_none() {
+        applications = crate::applications::read_applications(client).await;
+        applications.retain(|status| {
+            status
+                .report
+                .name
+                .contains(options.name.as_deref().unwrap_or_default())
+        });
+    }
+
+    let mut document = json!({ "tasks": tasks, "more": more, "stalled": stalls });
+    if !applications.is_empty() {
+        document["applications"] = json!(applications);
+    }
+    if ui.print_json_or_yaml(&document)? {
         return Ok(());
     }
     if ui.format == OutputFormat::Name {
@@ -59,6 +74,17 @@ pub async fn run(client: &Client, options: &ListOptions, ui: &mut Ui) -> Command
             ui.print_line(ui.paint(Tone::Dim, explain_deleted(options, &ui.program)))?;
         }
     }
+    // The table of tasks has the others.
+    let is_listed = |name: &str| more || tasks.iter().any(|task| task.name.as_str() == name);
+    applications.retain(|status| {
+        status.report.state != task_model::api::ApplicationState::Carried
+            || !is_listed(&status.report.name)
+    });
+    if !applications.is_empty() {
+        ui.print_line("")?;
+        crate::applications::print_table(&applications.iter().collect::<Vec<_>>(), ui)?;
+    }
+
     if more {
         // Not on stdout, where each name may become an argument of another command.
         let text = format!(

@@ -281,7 +281,8 @@ impl Progress {
         // A kind that is healthy at once is reported only if it was not, for example while it waited for others.
         let passive = object.health == Health::Healthy
             && object.reason.is_empty()
-            && !schema::kinds::Kind::named(&object.object.kind).is_active();
+            && !schema::kinds::Kind::of(&object.object.api_version, &object.object.kind)
+                .is_active();
         // Expected progress is not reported, but a reason is, for example that an image cannot be pulled.
         let on_its_way = object.health == Health::Progressing
             && matches!(object.reason.as_str(), "" | "Running");

@@ -54,7 +54,21 @@ pub async fn run(options: &StatusOptions, global: &GlobalOptions, ui: &mut Ui) -
             list::run(&create_client(global)?, &all, ui).await
         };
     };
-    match find_task_or_run(task, options.local, global).await? {
+    let found = find_task_or_run(task, options.local, global).await;
+    if found
+        .as_ref()
+        .is_err_and(|failure| failure.exit() != Some(cli_base::failure::Exit::Unreachable))
+        && !options.local
+        && let Ok(client) = create_client(global)
+        && let Ok(applications) = client.list_applications().await
+        && let Some(status) = applications
+            .iter()
+            .find(|status| status.report.has_name(task))
+    {
+        return crate::applications::show_application(status, ui);
+    }
+
+    match found? {
         Found::Local(_) if options.events || options.why => Err(Failure::usage(format!(
             "`{task}` is a run on this computer, which has no events and no objects"
         ))),
@@ -110,7 +124,20 @@ async fn show_task(
                 .await
                 .ok()
                 .flatten();
-            print_task(&status, run.as_ref(), follows.as_ref(), ui)
+            print_task(&status, run.as_ref(), follows.as_ref(), ui)?;
+
+            if follows.is_some_and(|follows| {
+                !follows.report.apps.is_empty() && !follows.report.problem.is_empty()
+            }) {
+                let applications = crate::applications::read_applications(client).await;
+                if let Some(own) = applications
+                    .iter()
+                    .find(|one| one.report.name == status.name.as_str())
+                {
+                    crate::applications::print_changes(own, ui)?;
+                }
+            }
+            Ok(())
         }
     }
 }
@@ -278,6 +305,7 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
         .unwrap_or_default();
     for (label, text) in [
         ("commit", provenance.format_commit()),
+        ("chart", provenance.chart.clone()),
         ("message", provenance.message),
     ] {
         if !text.is_empty() {

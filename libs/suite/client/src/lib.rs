@@ -5,6 +5,7 @@
 //! allows.
 
 mod admin;
+mod applications;
 mod computations;
 #[cfg(feature = "platform")]
 mod contest;

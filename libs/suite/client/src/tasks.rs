@@ -46,6 +46,8 @@ pub struct RevisionOptions {
     pub namespace: Option<String>,
     /// True if prune may delete PersistentVolumeClaims.
     pub prune_volumes: bool,
+    /// Allows deleting CustomResourceDefinitions and Namespaces.
+    pub prune_cluster_wide: bool,
     /// True if objects that have left the files stay the task's; `None`: no for new files, and otherwise as before.
     pub no_prune: Option<bool>,
     /// True if deleting the task leaves all its objects in the cluster.
@@ -69,6 +71,8 @@ pub struct DeletionOptions {
     pub keep_objects: bool,
     /// True to delete volume claims and their generated Secrets, too.
     pub prune_volumes: bool,
+    /// Allows deleting CustomResourceDefinitions and Namespaces.
+    pub prune_cluster_wide: bool,
     /// Revision that must be the latest one.
     pub if_match: Option<Revision>,
 }
@@ -79,6 +83,7 @@ impl DeletionOptions {
             ("dry_run", is_dry_run),
             ("keep_objects", self.keep_objects),
             ("prune_volumes", self.prune_volumes),
+            ("prune_cluster_wide", self.prune_cluster_wide),
         ];
         present_parameters(
             flags
@@ -112,7 +117,7 @@ pub struct LogSelection<'a> {
 
 impl RevisionOptions {
     /// Returns the query parameters that new tasks and new revisions share.
-    pub(crate) fn shared_query(&self) -> [(&'static str, Option<&str>); 15] {
+    pub(crate) fn shared_query(&self) -> [(&'static str, Option<&str>); 16] {
         let on_failure = self.on_failure.map(|f| match f {
             OnFailure::Keep => "keep",
             OnFailure::Revert => "revert",
@@ -123,14 +128,15 @@ impl RevisionOptions {
             commit,
             uncommitted,
             author,
+            chart,
             message,
             followed_path,
             fingerprint,
             repair: _,
             resume: _,
         } = &self.provenance;
-        let [commit, author, message, followed_path, fingerprint] =
-            [commit, author, message, followed_path, fingerprint]
+        let [commit, author, chart, message, followed_path, fingerprint] =
+            [commit, author, chart, message, followed_path, fingerprint]
                 .map(|text| Some(text.as_str()).filter(|text| !text.is_empty()));
         [
             ("on_failure", on_failure),
@@ -152,6 +158,7 @@ impl RevisionOptions {
             ("message", message),
             ("followed_path", followed_path),
             ("fingerprint", fingerprint),
+            ("chart", chart),
         ]
     }
 
@@ -160,6 +167,7 @@ impl RevisionOptions {
         let flag = |set: bool| set.then_some("true");
         let own = [
             ("prune_volumes", flag(self.prune_volumes)),
+            ("prune_cluster_wide", flag(self.prune_cluster_wide)),
             ("confirm_prune", flag(self.confirm_prune)),
             ("undo_edits", flag(self.undo_edits)),
             ("repair", flag(self.provenance.repair)),

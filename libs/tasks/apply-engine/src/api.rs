@@ -326,7 +326,7 @@ impl Api {
         open_stream(&self.client, request, self.limits.request_timeout).await
     }
 
-    fn build_request(&self, call: &Call) -> Result<Request<Body>, Error> {
+    pub(crate) fn build_request(&self, call: &Call) -> Result<Request<Body>, Error> {
         let mut request = call.to_request();
         match &self.run_as {
             Identity::Process => {}

@@ -19,6 +19,7 @@ pub(crate) use write_object::ObjectWriter;
 pub(crate) use write_order::TierWriter;
 use write_order::Writes;
 
+use crate::definitions::mark_new_definitions;
 use crate::{
     StepError, WriteRules,
     autoscalers::find_autoscalers,
@@ -75,6 +76,7 @@ pub(crate) struct Applier {
     pub rules: WriteRules,
     pub makes_namespaces: bool,
     pub queue: Option<Arc<str>>,
+    pub new_definitions: Arc<tokio::sync::Notify>,
 }
 
 impl Applier {
@@ -96,12 +98,21 @@ impl Applier {
         number_changes(&mut pairs, &self.cluster.task.manager());
         let mut warnings = generated_values::describe_changes(&pairs);
         let pending_jobs = self.intents.find_pending_jobs(&pairs).await?;
-        let mut task_namespaces = self
-            .prepare_namespaces(
-                &pairs,
-                self.makes_namespaces || rendered.make_namespaces,
-                pending_jobs,
+
+        // The parents need their namespaces.
+        let mut writes = Writes::default();
+        let namespaces = pairs
+            .extract_if(.., |(desired, _)| desired.kind.is("Namespace"))
+            .collect();
+        self.tiers
+            .write_tiers(
+                namespaces,
+                &BTreeMap::from([(String::new(), TaskNamespace::default())]),
+                &mut writes,
             )
+            .await?;
+        let mut task_namespaces = self
+            .prepare_namespaces(&pairs, rendered, pending_jobs)
             .await?;
         forget_missing_objects(&mut task_namespaces, &pairs);
         mark_outdated(
@@ -110,13 +121,19 @@ impl Applier {
             &task_namespaces,
             &self.cluster.task.manager(),
         );
-        let mut writes = Writes::default();
         let result = self
             .tiers
             .write_objects(pairs, &task_namespaces, &mut writes)
             .await;
         // After a failed write, too, because others may have succeeded.
         self.record_writes(&writes, &mut task_namespaces).await?;
+        if writes
+            .completed
+            .iter()
+            .any(|(desired, _)| desired.kind.is(schema::other_kinds::DEFINITION))
+        {
+            self.new_definitions.notify_one();
+        }
         let held = result?;
         let Writes {
             mut completed,
@@ -175,7 +192,10 @@ impl Applier {
         if !problems.is_empty() {
             return Err(StepError::Failed(problems));
         }
-        self.owners.check_owners(&mut pairs).await?;
+        self.owners
+            .check_owners(&mut pairs, rendered.cluster_wide)
+            .await?;
+        mark_new_definitions(&mut pairs);
         let mut losses = generated_values::find_replaced_values(&pairs);
         losses.extend(Box::pin(find_moved_passwords(&self.cluster, &pairs)).await?);
         losses.extend(Box::pin(find_needed_keys(&self.cluster, &pairs)).await?);
@@ -190,7 +210,7 @@ impl Applier {
         };
         Box::pin(predecessors.require_ends(&pairs)).await?;
         self.extra_objects
-            .check_extra_objects(&pairs, rendered.pod_security)
+            .check_extra_objects(&pairs, rendered)
             .await?;
         Ok(pairs)
     }
@@ -200,7 +220,7 @@ impl Applier {
     async fn prepare_namespaces(
         &self,
         pairs: &[ObjectPair],
-        make_namespaces: bool,
+        rendered: &Rendered,
         pending_jobs: BTreeMap<String, PendingJobs>,
     ) -> Result<BTreeMap<String, TaskNamespace>, StepError> {
         let mut first_objects = BTreeMap::<&str, &DesiredObject>::new();
@@ -209,6 +229,15 @@ impl Applier {
                 .entry(&desired.object.namespace)
                 .or_insert(desired);
         }
+        first_objects.remove("");
+
+        // A tenant's own account may only write inside namespaces.
+        let maker = if rendered.cluster_wide {
+            self.cluster.api.clone()
+        } else {
+            self.cluster.api.as_process()
+        };
+        let maker = (self.makes_namespaces || rendered.make_namespaces).then_some(&maker);
         let preparing = first_objects.into_iter().map(async |(namespace, first)| {
             let PendingJobs {
                 intents,
@@ -216,7 +245,7 @@ impl Applier {
             } = pending_jobs.get(namespace).cloned().unwrap_or_default();
             let parent = self
                 .parents
-                .prepare_parent(namespace, make_namespaces, &intents)
+                .prepare_parent(namespace, maker, &intents)
                 .await
                 .map_err(|e| object_error(first, e))?;
             let mut records = ApplyRecords::read(&parent);
@@ -232,7 +261,8 @@ impl Applier {
                 },
             ))
         });
-        let mut task_namespaces = BTreeMap::new();
+        // Objects without a namespace have no parent.
+        let mut task_namespaces = BTreeMap::from([(String::new(), TaskNamespace::default())]);
         let mut errors = vec![];
         for prepared in join_all(preparing).await {
             match prepared {
@@ -272,7 +302,9 @@ impl Applier {
                     job.clone(),
                 );
             }
-            let Some(live) = &written.live else { continue };
+            let Some(live) = written.live.as_ref().filter(|_| desired.kind.is_namespaced) else {
+                continue;
+            };
             task_namespace
                 .records
                 .applied_versions
@@ -283,7 +315,10 @@ impl Applier {
                     .record_job(&desired.object.name, live);
             }
         }
-        for (namespace, task_namespace) in task_namespaces {
+        for (namespace, task_namespace) in task_namespaces
+            .iter_mut()
+            .filter(|(namespace, _)| !namespace.is_empty())
+        {
             let gone = completed
                 .iter()
                 .filter(|(desired, written)| desired.is_job() && written.live.is_none());

@@ -137,7 +137,9 @@ impl Checker {
     async fn list_all(&self, all: &[DesiredObject]) -> Result<TaskObjects, StepError> {
         let mut lists = vec![];
         for (namespace, mut kinds) in kinds_by_namespace(all) {
-            kinds.insert(parent::kind());
+            if !namespace.is_empty() {
+                kinds.insert(parent::kind());
+            }
             lists.extend(kinds.into_iter().map(|kind| {
                 let list = self.cluster.list(kind, namespace.clone(), Accept::Object);
                 async move { list.await.map(|listed| (kind.id, listed)) }
@@ -167,7 +169,7 @@ impl Checker {
     fn take_parents(&self, live: &mut Vec<Value>) -> BTreeMap<String, TaskNamespace> {
         let manager = self.cluster.task.manager();
         let parents = live.extract_if(.., |o| {
-            o["kind"] == "ConfigMap" && parent::is_parent(o, &manager)
+            view::kind(o) == Kind::ConfigMap && parent::is_parent(o, &manager)
         });
         let task_namespace = |parent: Value| {
             let records = ApplyRecords::read(&parent);

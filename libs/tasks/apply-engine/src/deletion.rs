@@ -1,4 +1,4 @@
-//! Deletes a task: every object in reverse order of tiers, and the parent last.
+//! Deletes a task: custom objects, definitions, all others in reverse order of tiers, Namespaces, and the parent last.
 
 mod selection;
 
@@ -16,6 +16,7 @@ use task_model::{
 };
 
 use self::selection::Selection;
+use crate::containers::find_deletion_step;
 use crate::{
     StepError,
     api::{Accept, Call, Error, WriteMode},
@@ -53,8 +54,11 @@ pub(crate) async fn delete_task(
     options: &Options,
 ) -> Result<Deletion, StepError> {
     let mut selection = Selection::read(cluster, inventory, options).await?;
-    if !selection.remaining.is_empty() {
-        delete_all(cluster, &selection.kinds, &selection.remaining).await?;
+    let mut last_step = None;
+    while let Some(step) = find_next_step(&selection)
+        && last_step.replace(step) < Some(step)
+    {
+        delete_step(cluster, &selection, step).await?;
         selection = Selection::read(cluster, inventory, options).await?;
     }
     if !selection.remaining.is_empty() {
@@ -140,16 +144,26 @@ pub(crate) async fn list_claims(
     Ok(claims.map(view::object_ref).collect())
 }
 
-/// Requests the deletion of all objects, in reverse order of tiers.
-async fn delete_all(
-    cluster: &TaskApi,
-    kinds: &KindsByNamespace,
-    remaining: &[Value],
-) -> Result<(), StepError> {
-    let remaining = remaining.iter().filter(|o| !view::is_terminating(o));
+/// Returns the first step of the deletion that has objects left.
+fn find_next_step(selection: &Selection) -> Option<u8> {
+    let kinds = selection
+        .remaining
+        .iter()
+        .filter_map(|object| find_listed_kind(&selection.kinds, object));
+    kinds.map(find_deletion_step).min()
+}
+
+/// Requests the deletion of the objects of a step, in reverse order of tiers.
+async fn delete_step(cluster: &TaskApi, selection: &Selection, step: u8) -> Result<(), StepError> {
+    let remaining = selection
+        .remaining
+        .iter()
+        .filter(|o| !view::is_terminating(o));
     let mut deletable: Vec<_> = remaining
-        .filter_map(|o| Some((find_listed_kind(kinds, o)?, o)))
+        .filter_map(|o| Some((find_listed_kind(&selection.kinds, o)?, o)))
         .collect();
+    deletable.retain(|(kind, _)| find_deletion_step(kind) == step);
+
     deletable.sort_by_key(|(kind, _)| std::cmp::Reverse(kind.tier));
     for tier in deletable.chunk_by(|(a, _), (b, _)| a.tier == b.tier) {
         let deletes = tier
@@ -262,6 +276,7 @@ async fn report_remaining(cluster: &TaskApi, selection: &Selection) -> Deletion 
     let namespaces: BTreeSet<_> = remaining
         .iter()
         .map(|o| view::text(o, "/metadata/namespace").to_owned())
+        .filter(|namespace| !namespace.is_empty())
         .collect();
     let pod = Kind::Pod.definition();
     let lists = join_all(
@@ -272,9 +287,15 @@ async fn report_remaining(cluster: &TaskApi, selection: &Selection) -> Deletion 
     .await;
     // Pods only add explanations, so a failure to read them is ignored.
     let pods: Vec<_> = lists.into_iter().flatten().flat_map(|l| l.items).collect();
-    let explanations = remaining
-        .iter()
-        .map(|object| (view::object_ref(object), explain_remaining(object, &pods)));
+    let step = find_next_step(selection);
+    let explanations = remaining.iter().map(|object| {
+        let text = if find_listed_kind(&selection.kinds, object).map(find_deletion_step) > step {
+            "stays until the objects that may need it are gone".to_owned()
+        } else {
+            explain_remaining(object, &pods)
+        };
+        (view::object_ref(object), text)
+    });
     let (problems, mut objects): (_, Vec<_>) = explanations
         .map(|(object, text)| {
             let problem = Problem::error("rollback_blocked", text.clone()).on(&object);
@@ -305,7 +326,10 @@ async fn report_remaining(cluster: &TaskApi, selection: &Selection) -> Deletion 
 }
 
 /// Returns the kind with which an object was listed.
-fn find_listed_kind(kinds: &KindsByNamespace, object: &Value) -> Option<&'static AllowedKind> {
+pub(crate) fn find_listed_kind(
+    kinds: &KindsByNamespace,
+    object: &Value,
+) -> Option<&'static AllowedKind> {
     let api_version = view::text(object, "/apiVersion");
     let kind = view::text(object, "/kind");
     let mut listed = kinds.values().flatten().copied();

@@ -37,17 +37,21 @@ impl ReadyObjects {
 
     /// Returns the objects that `desired` waits for, as `Kind/name`. Ignores names that the revision does not have.
     pub(crate) fn find_unready(&self, desired: &DesiredObject) -> Vec<String> {
-        let names = desired
-            .dependencies()
-            .into_iter()
-            .map(|(kind, name)| format!("{kind}/{name}"));
-        names
-            .filter(|name| {
+        let mut unready = vec![];
+        for (kind, name) in desired.dependencies() {
+            let mut places =
+                manifests::annotations::locate_dependency(&desired.object.namespace, kind)
+                    .into_iter();
+            if places.find_map(|(namespace, kind)| {
                 self.0
-                    .get(&(desired.object.namespace.clone(), name.clone()))
-                    == Some(&false)
-            })
-            .collect()
+                    .get(&(namespace.to_owned(), format!("{kind}/{name}")))
+            }) == Some(&false)
+            {
+                unready.push(format!("{kind}/{name}"));
+            }
+        }
+
+        unready
     }
 }
 

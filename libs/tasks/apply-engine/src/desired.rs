@@ -10,11 +10,13 @@ use manifests::{
     rollouts::is_check,
 };
 use schema::kinds::{self, AllowedKind, Kind};
+use schema::other_kinds::{find_kubernetes_kind, is_definition, name_definition};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use task_model::{ExtraKind, ObjectRef, Problem, Rendered, record::RenderedObject};
 use task_model::{annotations::SPEC_HASH, trial::COPY_LABEL};
 
+use crate::definitions;
 use crate::{fields, scaled_workloads::list_scaled_workloads, secrets, task::Task, view};
 
 /// Object to apply.
@@ -39,6 +41,10 @@ pub(crate) struct DesiredObject {
     pub generated: GeneratedKeys,
     /// True if a mark on the live setting keeps values of the files from being applied.
     pub has_ignored_values: bool,
+    /// True if the revision creates or changes the definition of its kind, so that the cluster cannot check it yet.
+    pub has_new_definition: bool,
+    /// True if the revision defines its kind without a status, so that no controller will report one.
+    pub lacks_status: bool,
     file: String,
     line: u32,
 }
@@ -81,7 +87,15 @@ pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObje
         ))
     };
     let mut all: Vec<_> = rendered.objects.iter().filter_map(of_known_kind).collect();
+    let manifests = rendered.objects.iter().map(|object| &object.manifest);
+    let without_status: BTreeSet<_> = manifests
+        .filter(|manifest| is_definition(manifest) && !definitions::may_have_status(manifest))
+        .map(|manifest| view::text(manifest, "/metadata/name"))
+        .collect();
+
     for desired in &mut all {
+        desired.lacks_status = desired.kind.is_custom
+            && without_status.contains(name_definition(desired.kind).as_str());
         let key = (
             desired.object.namespace.clone(),
             desired.object.kind.clone(),
@@ -96,15 +110,15 @@ pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObje
 
 fn find_kind(object: &RenderedObject, extra_kinds: &[ExtraKind]) -> Option<&'static AllowedKind> {
     let manifest = &object.manifest;
-    find_accepted_kind(
+    find_known_kind(
         view::text(manifest, "/apiVersion"),
         view::text(manifest, "/kind"),
         extra_kinds,
     )
 }
 
-/// Returns a kind that every task may contain, or one of `extra_kinds`.
-pub(crate) fn find_accepted_kind(
+/// Returns a kind that Marea knows, or one of `extra_kinds`. Says nothing about whether a tenant may use it.
+pub(crate) fn find_known_kind(
     api_version: &str,
     kind: &str,
     extra_kinds: &[ExtraKind],
@@ -113,13 +127,11 @@ pub(crate) fn find_accepted_kind(
         let extra = extra_kinds
             .iter()
             .find(|extra| extra.matches(api_version, kind))?;
-        Some(kinds::intern_extra_kind(
-            api_version,
-            kind,
-            extra.name.plural(),
-        ))
+        Some(manifests::intern_kind(api_version, extra))
     };
-    kinds::find_allowed_kind(api_version, kind).or_else(find_extra)
+    kinds::find_allowed_kind(api_version, kind)
+        .or_else(|| find_kubernetes_kind(api_version, kind))
+        .or_else(find_extra)
 }
 
 /// Sets `policyTypes` to the API server's default. Otherwise a policy that was created without egress rules would keep
@@ -176,6 +188,8 @@ impl DesiredObject {
             takeable_uid: None,
             generated,
             has_ignored_values: false,
+            has_new_definition: false,
+            lacks_status: false,
             file: rendered.file.clone(),
             line: rendered.line,
         }
@@ -328,7 +342,7 @@ impl DesiredObject {
 
     /// Returns true if the manifest has placeholders instead of secret values, because its record was not decrypted.
     pub(crate) fn lacks_secrets(&self) -> bool {
-        (self.has_secret_values() || self.kind.is_extra)
+        (self.has_secret_values() || self.kind.is_custom)
             && view::contains_text(&self.manifest, REDACTED)
     }
 
@@ -351,6 +365,12 @@ impl DesiredObject {
             spec => write_canonical_json(spec, &mut text),
         }
         hex::encode(&Sha256::digest(text)[..16])
+    }
+
+    /// Returns true if the live object gets the hash of its spec. For an object without a namespace, the hash replaces
+    /// the records in a parent.
+    pub(crate) fn gets_spec_hash(&self) -> bool {
+        self.is_job() || !self.dependencies().is_empty() || !self.kind.is_namespaced
     }
 
     /// Returns true if the live object was applied with this spec.
@@ -393,6 +413,7 @@ impl DesiredObject {
         let holds_data = self.kind.id == Kind::PersistentVolumeClaim
             || (self.is_secret() && !self.generated.all.is_empty());
         if let Some(owner) = owner
+            && self.kind.is_namespaced
             && !self.is_kept()
             && !holds_data
         {
@@ -401,7 +422,7 @@ impl DesiredObject {
         if let Some(uid) = uid {
             metadata["uid"] = json!(uid);
         }
-        if self.is_job() || !self.dependencies().is_empty() {
+        if self.gets_spec_hash() {
             metadata["annotations"][SPEC_HASH] = json!(self.spec_hash());
         }
         manifest

@@ -1,10 +1,13 @@
 //! Reads the version of a cluster and the resources that it serves.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::Value;
+use task_model::ExtraKind;
 use task_model::api::{ApiResource, Capabilities};
 
+use crate::api::{Api, Error};
 use crate::{
     Engine, StepError,
     api::{Accept, Call, SendDeadline},
@@ -12,6 +15,22 @@ use crate::{
 };
 
 impl Engine {
+    /// Returns the kinds that the cluster stores. Temporary errors are retried for `retry_time`.
+    ///
+    /// # Errors
+    /// If the API server does not answer.
+    pub async fn list_served_kinds(
+        &self,
+        retry_time: Duration,
+    ) -> Result<Vec<ExtraKind>, StepError> {
+        Ok(list_served_kinds(
+            &self
+                .api
+                .for_session(None, SendDeadline::unlimited(), retry_time),
+        )
+        .await?)
+    }
+
     /// Returns the capabilities of the cluster. Temporary errors are retried for `retry_time`.
     ///
     /// # Errors
@@ -20,40 +39,74 @@ impl Engine {
         let api = self
             .api
             .for_session(None, SendDeadline::unlimited(), retry_time);
-        let read = async |path, accept| {
-            api.send(&Call::get(path, &[], accept))
-                .await
-                .map(|response| response.body)
-        };
-        let (version, core, others) = futures::try_join!(
-            read("/version", Accept::Object),
-            read("/api", Accept::Discovery),
-            read("/apis", Accept::Discovery)
-        )?;
+        let call = Call::get("/version", &[], Accept::Object);
+        let (version, groups) = futures::try_join!(api.send(&call), read_groups(&api))?;
 
         let mut capabilities = Capabilities {
-            version,
+            version: version.body,
             ..Capabilities::default()
         };
-        for group in [&core, &others]
-            .into_iter()
-            .flat_map(|list| view::list(list, "/items"))
-        {
-            for version in view::list(group, "/versions") {
-                let api_version = match view::text(group, "/metadata/name") {
-                    "" => view::text(version, "/version").to_owned(),
-                    group => format!("{group}/{}", view::text(version, "/version")),
-                };
-                let resources = view::list(version, "/resources")
-                    .iter()
-                    .flat_map(describe_resource);
-                capabilities
-                    .resources
-                    .insert(api_version, resources.collect());
-            }
+        for (api_version, resources) in groups {
+            capabilities.resources.insert(
+                api_version,
+                resources.iter().flat_map(describe_resource).collect(),
+            );
         }
         Ok(capabilities)
     }
+}
+
+/// Returns each `apiVersion` with its resources. The preferred version of a group comes first.
+async fn read_groups(api: &Api) -> Result<Vec<(String, Vec<Value>)>, Error> {
+    let read = async |path| api.send(&Call::get(path, &[], Accept::Discovery)).await;
+    let (core, others) = futures::try_join!(read("/api"), read("/apis"))?;
+
+    let mut found = vec![];
+    for group in [&core.body, &others.body]
+        .into_iter()
+        .flat_map(|list| view::list(list, "/items"))
+    {
+        for version in view::list(group, "/versions") {
+            let api_version = match view::text(group, "/metadata/name") {
+                "" => view::text(version, "/version").to_owned(),
+                group => format!("{group}/{}", view::text(version, "/version")),
+            };
+            found.push((api_version, view::list(version, "/resources").to_vec()));
+        }
+    }
+
+    Ok(found)
+}
+
+/// Returns the kinds whose objects can be listed, and so are stored.
+pub(crate) async fn list_served_kinds(api: &Api) -> Result<Vec<ExtraKind>, Error> {
+    let mut kinds = BTreeMap::new();
+
+    for (api_version, resources) in read_groups(api).await? {
+        let (group, _) = schema::kinds::split_api_version(&api_version);
+        for resource in resources {
+            let has_verb = |verb| {
+                view::list(&resource, "/verbs")
+                    .iter()
+                    .any(|own| own == verb)
+            };
+            let name = format!("{}.{group}", view::text(&resource, "/resource"));
+            if has_verb("list")
+                && has_verb("watch")
+                && let Ok(parsed) = name.trim_end_matches('.').parse()
+            {
+                let kind = kinds.entry(name).or_insert_with(|| ExtraKind {
+                    name: parsed,
+                    kind: view::text(&resource, "/responseKind/kind").to_owned(),
+                    api_versions: vec![],
+                    cluster_scoped: resource["scope"] != "Namespaced",
+                });
+                kind.api_versions.push(api_version.clone());
+            }
+        }
+    }
+
+    Ok(kinds.into_values().collect())
 }
 
 /// Returns a resource, followed by its subresources.

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
 use kube::Client;
+use tokio::sync::Notify;
 
 use crate::{
     StableTime, WriteRules,
@@ -26,6 +27,8 @@ pub struct Engine {
     pub(crate) queue: Option<Arc<str>>,
     /// Times of the pods that the watch has seen, if they are measured.
     pub(crate) pod_times: Option<PodTimes>,
+    /// Wakes the watch of all kinds when a session has written a definition.
+    pub(crate) new_definitions: Arc<Notify>,
 }
 
 impl Engine {
@@ -39,6 +42,7 @@ impl Engine {
             stable_time: StableTime::default(),
             queue: None,
             pod_times: None,
+            new_definitions: Arc::default(),
         }
     }
 
@@ -127,6 +131,7 @@ impl Engine {
                 clock: self.clock.clone(),
             },
             finished_jobs: self.finished_jobs.clone(),
+            new_definitions: self.new_definitions.clone(),
             makes_namespaces: self.makes_namespaces,
             jobs_version: 0,
             credentials: None,

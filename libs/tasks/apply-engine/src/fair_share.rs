@@ -56,7 +56,11 @@ pub(crate) fn add_labels(
             }
             None
         }
-        Kind::Job | Kind::Pod | Kind::Other if !has_started => Some(manifest),
+        Kind::Job | Kind::Pod | Kind::Other
+            if !has_started && desired.kind.may_have_pods() && desired.kind.is_namespaced =>
+        {
+            Some(manifest)
+        }
         _ => None,
     };
     // Kueue would start a Job that its owner has suspended.

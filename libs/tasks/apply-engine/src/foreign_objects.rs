@@ -59,7 +59,13 @@ pub(crate) struct OwnerCheck {
 
 impl OwnerCheck {
     /// Marks the objects that the task may take. Fails if it may not take one, or has not asked to.
-    pub(crate) async fn check_owners(&self, pairs: &mut [ObjectPair]) -> Result<(), StepError> {
+    ///
+    /// The cluster's administrator (`is_cluster_wide`) needs no operator's permission.
+    pub(crate) async fn check_owners(
+        &self,
+        pairs: &mut [ObjectPair],
+        is_cluster_wide: bool,
+    ) -> Result<(), StepError> {
         let mut foreign = vec![];
         let mut terminating = vec![];
         for (desired, live) in pairs {
@@ -72,13 +78,15 @@ impl OwnerCheck {
                 let text =
                     "has the name of a temporary copy: rename it, or the object that is copied";
                 foreign.push(desired.locate_problem(Problem::error("already_exists", text)));
-            } else if is_leftover_hook(desired, live) {
+            } else if is_leftover_hook(desired, live)
+                || (desired.kind.is("Namespace") && parent::is_made_namespace(live))
+            {
                 desired.takeable_uid = Some(view::text(live, "/metadata/uid").to_owned());
             } else if matches!(
                 find_owner(Some(live), &self.cluster.task),
                 Owner::OtherTask(_) | Owner::Foreign
             ) {
-                let obstacle = self.find_obstacle(desired, live).await?;
+                let obstacle = self.find_obstacle(desired, live, is_cluster_wide).await?;
                 desired.takeable_uid = obstacle
                     .is_none()
                     .then(|| view::text(live, "/metadata/uid").to_owned());
@@ -173,12 +181,14 @@ impl OwnerCheck {
         &self,
         desired: &DesiredObject,
         live: &Value,
+        is_cluster_wide: bool,
     ) -> Result<Option<String>, StepError> {
-        let refuse = |owner: &str| {
-            Ok(Some(format!(
-                "belongs to {owner}: give this object another name"
-            )))
+        let remedy = if desired.kind.contains_objects() {
+            "leave it out of the files"
+        } else {
+            "give this object another name"
         };
+        let refuse = |owner: &str| Ok(Some(format!("belongs to {owner}: {remedy}")));
         if !["", self.cluster.task.key.tenant.as_str()]
             .contains(&view::label(live, annotations::TENANT))
         {
@@ -194,6 +204,10 @@ impl OwnerCheck {
         match read_task_key(live) {
             Some(other) => self.find_live_task(other, &desired.object).await,
             None if is_part_of_marea(live) => refuse("the installation of Marea"),
+            None if !desired.kind.is_namespaced && is_named_like_marea(&desired.object.name) => {
+                refuse("the installation of Marea")
+            }
+            None if is_cluster_wide => Ok(None),
             None => self.find_missing_permission(desired, live).await,
         }
     }
@@ -210,8 +224,17 @@ impl OwnerCheck {
             Tenure::Live | Tenure::Offered { .. } => {}
         }
 
-        let path = object_path(parent::kind(), &object.namespace, &format!("marea-{id}"));
-        let parent = self.cluster.get_object(&path, Accept::Metadata).await?;
+        let parent = match object.namespace.as_str() {
+            "" => None,
+            namespace => {
+                self.cluster
+                    .get_object(
+                        &object_path(parent::kind(), namespace, &format!("marea-{id}")),
+                        Accept::Metadata,
+                    )
+                    .await?
+            }
+        };
         let name = parent.map_or(id.to_string(), |parent| {
             format!("`{}`", view::annotation(&parent, NAME_ANNOTATION))
         });
@@ -264,6 +287,11 @@ impl OwnerCheck {
 /// Returns true for an object of Marea's installation, or one with which an operator has set up a tenant.
 pub(crate) fn is_part_of_marea(live: &Value) -> bool {
     view::label(live, "app.kubernetes.io/part-of") == "marea"
+}
+
+/// Returns true for the names of Marea's ClusterRoles, their bindings and its admission policies.
+fn is_named_like_marea(name: &str) -> bool {
+    name.starts_with("marea-")
 }
 
 /// Returns true for a finished Job that Helm or Argo CD has run as a hook. They would also replace it without asking.

@@ -17,6 +17,7 @@ mod workload;
 
 pub use assessment::MISSING;
 pub(crate) use assessment::{Assessment, Phase};
+pub(crate) use conditions::NO_STATUS;
 use jiff::Timestamp;
 pub(crate) use pod_data::PodData;
 pub use pod_data::StableTime;
@@ -65,6 +66,9 @@ pub(crate) fn assess_with(live: &Value, data: &PodData<'_>) -> Assessment {
             .filter(|pod| belongs_to(pod, live))
             .collect::<Vec<_>>()
     };
+    if let Some(waiting) = workload::find_earlier_pods(live, &assessment, own) {
+        return waiting;
+    }
     if assessment.phase == Phase::Current {
         return match data.stable_time.applies_to(live) {
             true => stability::require_stability(assessment, &own(), data),

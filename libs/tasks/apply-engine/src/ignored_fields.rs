@@ -73,7 +73,7 @@ impl IgnoredHistory {
         }
 
         // An edit must not look like another spec, which would wait for its dependencies again.
-        if !desired.dependencies().is_empty() {
+        if desired.gets_spec_hash() {
             desired.manifest["metadata"]["annotations"][SPEC_HASH] = desired.spec_hash().into();
         }
         let versions = self.0.get(&desired.object);

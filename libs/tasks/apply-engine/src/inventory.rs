@@ -1,6 +1,5 @@
 //! Describes objects without their content, for later prunes and deletions. Pure.
 
-use schema::kinds::Kind;
 use serde_json::{Value, json};
 use task_model::{
     ObjectRef, Rendered,
@@ -39,7 +38,7 @@ pub fn reduce_manifest(manifest: &Value) -> Value {
 }
 
 /// Returns the objects that an earlier prune kept, in the form of a revision. The next prune keeps the objects again,
-/// except for data that may be deleted. Objects of extra kinds are kept, but no longer reported, because an
+/// except for data that may be deleted. Objects of custom kinds are kept, but no longer reported, because an
 /// `ObjectRef` lacks the plural of the kind, which requests need.
 pub fn revision_of_kept_objects(kept: &[ObjectRef]) -> Rendered {
     let render = |object: &ObjectRef| {
@@ -48,7 +47,8 @@ pub fn revision_of_kept_objects(kept: &[ObjectRef]) -> Rendered {
             "kind": object.kind,
             "metadata": {"name": object.name, "namespace": object.namespace, "annotations": {KEPT_EARLIER: "true"}},
         });
-        if Kind::named(&object.kind) != Kind::PersistentVolumeClaim {
+        let kind = crate::desired::find_known_kind(&object.api_version, &object.kind, &[]);
+        if !kind.is_some_and(|kind| kind.is_volume() || kind.contains_objects()) {
             manifest["metadata"]["annotations"][ON_DELETE] = "keep".into();
         }
         to_rendered(manifest)

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use schema::kinds::ALLOWED_KINDS;
 use serde_json::Value;
+use serde_json::json;
 use task_model::{ExtraKind, Problem, ResourceName, Tenant};
+use task_model::{access::CLUSTER_WIDE_USER, extra_kind::KIND_NOT_GRANTED};
 
 use crate::{
     Engine, StepError,
@@ -39,6 +41,12 @@ const POWERFUL_RESOURCES: [(&str, &[&str]); 9] = [
 type ServedVersion = (String, Value);
 
 impl Engine {
+    /// Returns the namespace in which this process runs, if it runs in the cluster.
+    pub fn find_own_namespace(&self) -> Option<String> {
+        let namespace = self.api.client().default_namespace();
+        (namespace != "default").then(|| namespace.to_owned())
+    }
+
     /// Returns the definitions of the tenant's extra kinds. Temporary errors are retried for `retry_time`.
     ///
     /// # Errors
@@ -54,6 +62,29 @@ impl Engine {
             .for_session(None, SendDeadline::unlimited(), retry_time);
         let mut found = vec![];
         let mut problems = vec![];
+        let account = self.api.for_session(
+            manifests::impersonated_user(tenant).as_deref(),
+            SendDeadline::unlimited(),
+            retry_time,
+        );
+        if tenant.cluster_wide {
+            if is_permitted(
+                &account,
+                json!({"group": "*", "resource": "*", "verb": "*"}),
+            )
+            .await?
+            {
+                return Ok(vec![]);
+            }
+            let text = format!(
+                "the cluster has not made the user `{CLUSTER_WIDE_USER}` its administrator, or does not let cluster-applier act \
+                 as that user: an operator has to run `kubectl apply -k k8s/tenants/cluster-wide`"
+            );
+            return Err(StepError::Failed(vec![
+                Problem::error("cluster_wide_not_granted", text).at("cluster_wide"),
+            ]));
+        }
+
         for ExtraKind { name, .. } in &tenant.extra_kinds {
             match define_kind(name, &find_versions(&api, name).await?, &found) {
                 Ok(kind) => found.push(kind),
@@ -66,12 +97,41 @@ impl Engine {
         for namespace in &tenant.namespaces {
             let problem = find_pod_security_problem(&api, namespace, tenant.policy).await?;
             problems.extend(problem.map(|problem| problem.at("namespaces")));
+            for ExtraKind { name, .. } in &found {
+                let write = json!({"group": name.group(), "resource": name.plural(), "namespace": namespace, "verb": "patch"});
+                if !is_permitted(&account, write).await? {
+                    let text = format!(
+                        "the tenant's account may not write `{name}` in the namespace `{namespace}`"
+                    );
+                    problems.push(Problem::error(KIND_NOT_GRANTED, text).at("extra_kinds"));
+                }
+            }
         }
         if problems.is_empty() {
             Ok(found)
         } else {
             Err(StepError::Failed(problems))
         }
+    }
+}
+
+/// Returns true if the cluster lets the account do this, and lets this process act as the account.
+async fn is_permitted(account: &Api, attributes: Value) -> Result<bool, Error> {
+    let review = json!({
+        "apiVersion": "authorization.k8s.io/v1",
+        "kind": "SelfSubjectAccessReview",
+        "spec": {"resourceAttributes": attributes},
+    });
+    match account
+        .send(&Call::create(
+            "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
+            "marea",
+            &review,
+        ))
+        .await
+    {
+        Err(error) if error.refusal().is_some() => Ok(false),
+        response => Ok(response?.body["status"]["allowed"] == true),
     }
 }
 
@@ -149,6 +209,7 @@ fn define_kind(
         name: name.clone(),
         kind: view::text(resource, "/kind").to_owned(),
         api_versions,
+        cluster_scoped: false,
     })
 }
 
@@ -156,12 +217,13 @@ fn define_kind(
 fn find_obstacle(name: &ResourceName, resource: &Value, others: &[ExtraKind]) -> Option<String> {
     if resource["namespaced"] != true {
         return Some(
-            "belongs to the whole cluster, so only an administrator can apply it".to_owned(),
+            "belongs to the whole cluster, so only a tenant with `--cluster-wide` can apply it"
+                .to_owned(),
         );
     }
     if is_powerful(name) {
         return Some(
-            "can give a tenant rights beyond its namespaces, so only an administrator can apply it"
+            "can give a tenant rights beyond its namespaces, so only a tenant with `--cluster-wide` can apply it"
                 .to_owned(),
         );
     }
@@ -177,7 +239,10 @@ fn find_obstacle(name: &ResourceName, resource: &Value, others: &[ExtraKind]) ->
     }
     // Messages, dependencies and health rules identify an object by its kind and name, without the API group. So a
     // tenant cannot have two kinds with the same name.
-    if let Some(known) = ALLOWED_KINDS.iter().find(|known| known.kind == kind) {
+    if let Some(known) = ALLOWED_KINDS
+        .iter()
+        .find(|known| known.kind == kind && !is_allowed_by_name(known, name))
+    {
         let api_version = known.api_version();
         let text = format!("has the kind {kind}, which every task may contain as `{api_version}`");
         return Some(format!("{text}; another kind cannot have this name"));
@@ -187,6 +252,11 @@ fn find_obstacle(name: &ResourceName, resource: &Value, others: &[ExtraKind]) ->
         "has the kind {kind}, like `{}`; a tenant can have only one of them",
         other.name
     ))
+}
+
+/// Returns true for DaemonSets and ReplicaSets, which stored tenants may have as extra kinds.
+fn is_allowed_by_name(known: &schema::kinds::AllowedKind, name: &ResourceName) -> bool {
+    name.group() == known.group && ["DaemonSet", "ReplicaSet"].contains(&known.kind)
 }
 
 fn is_powerful(name: &ResourceName) -> bool {

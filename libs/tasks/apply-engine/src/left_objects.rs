@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use schema::kinds::{AllowedKind, find_allowed_kind, intern_extra_kind};
 use task_model::{
-    ObjectRef, annotations,
+    annotations,
     api::{KeptObjects, LeftObject, LeftState},
 };
 
@@ -42,7 +41,11 @@ impl Engine {
                     state,
                 })
             };
-            let Some(kind) = find_kind(object, kept) else {
+            let Some(kind) = crate::desired::find_known_kind(
+                &object.api_version,
+                &object.kind,
+                &kept.extra_kinds,
+            ) else {
                 add(LeftState::Denied);
                 continue;
             };
@@ -64,12 +67,14 @@ impl Engine {
             if !["", kept.tenant.as_str()].contains(&view::label(&live, annotations::TENANT)) {
                 continue;
             }
-            add(if kept.is_handed_over {
+            // Other tenants may have objects in a Namespace, or of a definition.
+            let is_handed_over = kept.is_handed_over || kind.contains_objects();
+            add(if is_handed_over {
                 LeftState::HandedOver
             } else {
                 LeftState::Kept
             });
-            if deletes && !kept.is_handed_over && !view::is_terminating(&live) {
+            if deletes && !is_handed_over && !view::is_terminating(&live) {
                 let call = Call::delete(
                     &path,
                     view::text(&live, "/metadata/uid"),
@@ -86,16 +91,4 @@ impl Engine {
         }
         Ok(left)
     }
-}
-
-fn find_kind(object: &ObjectRef, kept: &KeptObjects) -> Option<&'static AllowedKind> {
-    let ObjectRef {
-        api_version, kind, ..
-    } = object;
-    let extra = kept
-        .extra_kinds
-        .iter()
-        .find(|extra| extra.matches(api_version, kind));
-    find_allowed_kind(api_version, kind)
-        .or_else(|| Some(intern_extra_kind(api_version, kind, extra?.name.plural())))
 }

@@ -1,5 +1,5 @@
-//! Answers the function `lookup` of a task's chart. It sees only accepted kinds in the tenant's namespaces, and none of
-//! Marea's own objects.
+//! Answers the function `lookup` of a task's chart. It sees only the kinds and namespaces that the tenant may use, and
+//! neither Marea's own objects nor those of other tenants.
 
 use manifests::{REDACTED, SecretCopies, is_never_updated, list_places, names};
 use schema::kinds::{AllowedKind, Kind};
@@ -13,7 +13,7 @@ use task_model::{
 use crate::{
     StepError,
     api::{Accept, Call, all_namespaces_path, collection_path, object_path},
-    desired::{DesiredObject, find_accepted_kind},
+    desired::{DesiredObject, find_known_kind},
     foreign_objects::{OwnerCheck, is_part_of_marea},
     ownership::{Owner, find_owner, is_kept_for},
     task::PARENT_LABEL,
@@ -35,11 +35,18 @@ pub(crate) async fn look_up(
         name,
         take_over,
     } = request;
-    let Some(kind) = find_accepted_kind(api_version, kind, &tenant.extra_kinds) else {
-        return Ok(LookupAnswer::withhold(Withheld::Kind));
+    let kind = match find_kind(&owners.cluster, tenant, api_version, kind).await? {
+        Some(kind) => kind,
+        None if tenant.cluster_wide => return Ok(LookupAnswer::default()),
+        None => return Ok(LookupAnswer::withhold(Withheld::Kind)),
+    };
+    let namespace = if kind.is_namespaced {
+        namespace.as_str()
+    } else {
+        ""
     };
     if !namespace.is_empty()
-        && (names::check_label(namespace).is_some() || !tenant.owns_namespace(namespace))
+        && (names::check_label(namespace).is_some() || !tenant.may_use_namespace(namespace))
     {
         return Ok(LookupAnswer::withhold(Withheld::Namespace));
     }
@@ -56,7 +63,7 @@ pub(crate) async fn look_up(
         && name
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || "-._:".contains(c));
-    if namespace.is_empty() || !is_name {
+    if (kind.is_namespaced && namespace.is_empty()) || !is_name {
         return Ok(LookupAnswer::default());
     }
 
@@ -88,6 +95,29 @@ pub(crate) async fn look_up(
     })
 }
 
+/// Returns a kind that the tenant may use.
+async fn find_kind(
+    cluster: &TaskApi,
+    tenant: &Tenant,
+    api_version: &str,
+    kind: &str,
+) -> Result<Option<&'static AllowedKind>, StepError> {
+    let known = find_known_kind(api_version, kind, &tenant.extra_kinds);
+    if !tenant.cluster_wide {
+        let is_allowed = tenant
+            .extra_kinds
+            .iter()
+            .any(|extra| extra.matches(api_version, kind));
+        return Ok(known.filter(|known| known.is_namespaced && (!known.is_extra || is_allowed)));
+    }
+    if known.is_some() {
+        return Ok(known);
+    }
+
+    let served = crate::discovery::list_served_kinds(&cluster.api).await?;
+    Ok(find_known_kind(api_version, kind, &served))
+}
+
 /// Returns true if the task may read the secret values of an object.
 async fn may_read(
     owners: &OwnerCheck,
@@ -104,7 +134,7 @@ async fn may_read(
 
     let object = DesiredObject::from_live(kind, live);
     Ok(owners.is_listed(READ_PERMISSION, &object, live).await?
-        || (may_take && owners.find_obstacle(&object, live).await?.is_none()))
+        || (may_take && owners.find_obstacle(&object, live, false).await?.is_none()))
 }
 
 /// Also hides what a controller may have copied from a marked template, because its pods and Jobs have no marks.
@@ -150,7 +180,7 @@ async fn list_objects(
     let mut answer = LookupAnswer::default();
     let paths = if !namespace.is_empty() {
         vec![collection_path(kind, namespace)]
-    } else if tenant.every_namespace {
+    } else if tenant.every_namespace || tenant.cluster_wide {
         vec![all_namespaces_path(kind)]
     } else {
         answer.withheld = Some(Withheld::Namespace);
@@ -187,9 +217,11 @@ fn is_visible(live: &Value, tenant: &Tenant) -> bool {
         .strip_prefix("marea-")
         .unwrap_or_default();
     let has_reserved_name = task.trim_end_matches("-services").parse::<TaskId>().is_ok();
-    let is_installation = is_part_of_marea(live) && !has_label(annotations::TASK);
+    let is_installation =
+        is_part_of_marea(live) && !has_label(annotations::TASK) && live["kind"] != "Namespace";
+    let namespace = view::text(live, "/metadata/namespace");
 
-    tenant.owns_namespace(view::text(live, "/metadata/namespace"))
+    tenant.may_use_namespace(namespace)
         && ["", tenant.name.as_str()].contains(&view::label(live, annotations::TENANT))
         && !(has_reserved_name
             || is_installation

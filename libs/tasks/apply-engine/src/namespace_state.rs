@@ -30,14 +30,22 @@ impl Engine {
         let mut states = vec![];
         for name in &tenant.namespaces {
             let path = format!("/api/v1/namespaces/{name}");
+            let mut uid = String::new();
             let problem = match account
                 .as_process()
                 .send(&Call::get(&path, &[], Accept::Metadata))
                 .await
             {
-                Ok(_) => None,
+                Ok(response) => {
+                    view::text(&response.body, "/metadata/uid").clone_into(&mut uid);
+                    None
+                }
                 Err(error) if error.refusal().is_none() => return Err(error.into()),
-                Err(_) if self.makes_namespaces || tenant.every_namespace => None,
+                Err(_)
+                    if self.makes_namespaces || tenant.every_namespace || tenant.cluster_wide =>
+                {
+                    None
+                }
                 Err(error) if error.is_not_found() => Some("does not exist"),
                 // Marea has its permissions in each namespace, so it cannot see that one is missing.
                 Err(_) => Some("does not exist, or Marea has no permissions in it"),
@@ -54,6 +62,7 @@ impl Engine {
                 .collect();
             states.push(NamespaceState {
                 name: name.clone(),
+                uid,
                 problem: problem.map(str::to_owned),
                 quotas,
             });

@@ -51,6 +51,8 @@ pub struct ObjectWatch {
     label_selector: Option<&'static str>,
     limits: WatchLimits,
     accept: Accept,
+    /// Builds the requests, if they are sent as another user.
+    account: Option<crate::api::Api>,
     /// Version up to which the caller knows all changes. `None` if all objects have to be listed.
     version: Option<String>,
     /// Open stream, and the time at which it began.
@@ -71,6 +73,7 @@ impl ObjectWatch {
             label_selector,
             limits,
             accept: Accept::Object,
+            account: None,
             version: None,
             stream: None,
         }
@@ -79,6 +82,14 @@ impl ObjectWatch {
     /// Asks for another part of each object than the whole.
     pub(crate) fn accepting(self, accept: Accept) -> Self {
         Self { accept, ..self }
+    }
+
+    /// Watches as the user of this session.
+    pub(crate) fn acting_as(self, account: crate::api::Api) -> Self {
+        Self {
+            account: Some(account),
+            ..self
+        }
     }
 
     /// Continues with the changes after a list with this `resourceVersion`.
@@ -126,7 +137,11 @@ impl ObjectWatch {
         if let Some(selector) = self.label_selector {
             query.insert(0, ("labelSelector", selector));
         }
-        let request = Call::get(&self.path, &query, self.accept).to_request();
+        let call = Call::get(&self.path, &query, self.accept);
+        let request = match &self.account {
+            Some(account) => account.build_request(&call)?,
+            None => call.to_request(),
+        };
         let opened = open_stream(&self.client, request, self.limits.response_timeout).await;
         if let Some(refusal) = opened.as_ref().err().and_then(Error::refusal) {
             self.forget_if_expired(refusal.code.into());

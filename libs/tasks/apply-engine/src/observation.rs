@@ -127,10 +127,9 @@ impl Observation {
 
     /// Returns the time from which the Services lead to the pods of healthy workloads on all nodes.
     pub fn find_reachable_time(&self) -> Timestamp {
-        let workloads = self
-            .objects
-            .iter()
-            .filter(|status| Kind::named(&status.object.kind).has_rollouts());
+        let workloads = self.objects.iter().filter(|status| {
+            Kind::of(&status.object.api_version, &status.object.kind).has_rollouts()
+        });
         workloads
             .filter_map(|status| status.since)
             .max()
@@ -197,6 +196,9 @@ fn assess_live(
 ) -> Assessment {
     let live = health::forget_earlier_deadline(live, jobs::find_command_time(desired));
     let assessment = assess(&live);
+    if desired.lacks_status && assessment.message == health::NO_STATUS {
+        return Assessment::current("", "applied");
+    }
 
     let is_paused_by_hand = desired.kind.id == Kind::Deployment
         && assessment.reason == health::PAUSED
@@ -411,6 +413,10 @@ fn needs_repair(
     let Some(live) = live else {
         return assessment.phase == Phase::InProgress;
     };
+    if !desired.kind.is_namespaced {
+        return !desired.has_spec_of(live);
+    }
+
     let task_namespace = task_namespaces.get(&desired.object.namespace);
     let applied =
         task_namespace.and_then(|known| known.records.applied_versions.get(&desired.key()));

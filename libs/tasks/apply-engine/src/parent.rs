@@ -34,25 +34,24 @@ pub(crate) struct Parents {
 
 impl Parents {
     /// Creates or updates the parent, with the Jobs that are about to be created (`intents`) in its data. Returns the
-    /// parent with its records.
+    /// parent with its records. `maker` creates the namespace if it is missing.
     pub(crate) async fn prepare_parent(
         &self,
         namespace: &str,
-        make_namespace: bool,
+        maker: Option<&crate::api::Api>,
         intents: &Intents,
     ) -> Result<Value, Error> {
         let first = self.apply_parent(namespace, intents).await;
-        match first {
-            Err(e)
-                if make_namespace
-                    && e.refusal()
-                        .is_some_and(crate::api::Refusal::lacks_namespace) =>
-            {
-                self.make_namespace(namespace).await?;
-                self.apply_parent(namespace, intents).await.map(|a| a.body)
-            }
-            other => other.map(|a| a.body),
+        if let (Err(error), Some(maker)) = (&first, maker)
+            && error
+                .refusal()
+                .is_some_and(crate::api::Refusal::lacks_namespace)
+        {
+            make_namespace(maker, namespace).await?;
+            return Ok(self.apply_parent(namespace, intents).await?.body);
         }
+
+        Ok(first?.body)
     }
 
     async fn apply_parent(&self, namespace: &str, intents: &Intents) -> Result<ApiResponse, Error> {
@@ -84,22 +83,6 @@ impl Parents {
                 &manifest,
             ))
             .await
-    }
-
-    async fn make_namespace(&self, namespace: &str) -> Result<(), Error> {
-        let manifest =
-            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
-        // The tenant's ServiceAccount may only write inside namespaces.
-        match self
-            .cluster
-            .api
-            .as_process()
-            .send(&Call::create("/api/v1/namespaces", "marea", &manifest))
-            .await
-        {
-            Err(Error::Refused(r)) if r.reason == "AlreadyExists" => Ok(()),
-            other => other.map(drop),
-        }
     }
 
     /// Saves the records if they changed. A first revision needs records only for Jobs, because no earlier revision can
@@ -154,6 +137,33 @@ impl Parents {
                 .cloned()
         }))
     }
+}
+
+/// Field manager of the namespaces that Marea creates because they are missing.
+const NAMESPACE_MAKER: &str = "marea";
+
+async fn make_namespace(maker: &crate::api::Api, namespace: &str) -> Result<(), Error> {
+    let manifest =
+        json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
+    match maker
+        .send(&Call::create(
+            "/api/v1/namespaces",
+            NAMESPACE_MAKER,
+            &manifest,
+        ))
+        .await
+    {
+        Err(Error::Refused(r)) if r.reason == "AlreadyExists" => Ok(()),
+        other => other.map(drop),
+    }
+}
+
+/// Returns true for a live Namespace that Marea has created only because it was missing, and that no task has.
+pub(crate) fn is_made_namespace(live: &Value) -> bool {
+    view::label(live, annotations::TASK).is_empty()
+        && view::list(live, "/metadata/managedFields")
+            .iter()
+            .any(|entry| entry["manager"] == NAMESPACE_MAKER)
 }
 
 /// Builds the owner reference to a parent.

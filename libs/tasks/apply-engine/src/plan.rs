@@ -159,7 +159,12 @@ impl Planner {
         let numbers = number_all_changes(&mut pairs, &self.cluster.task.manager());
         pairs.truncate(count);
         plan.problems.extend(find_hidden_values(&pairs));
-        match self.owners.check_owners(&mut pairs).await {
+        crate::definitions::mark_new_definitions(&mut pairs);
+        match self
+            .owners
+            .check_owners(&mut pairs, rendered.cluster_wide)
+            .await
+        {
             Err(StepError::Failed(problems) | StepError::Later(problems)) => {
                 plan.problems.extend(problems)
             }
@@ -221,7 +226,11 @@ impl Planner {
         let mut workloads = desired_objects(rendered);
         workloads.retain(|desired| desired.kind.may_have_pods() && !desired.kind.id.can_complete());
         let mut pairs = self.cluster.read_live_objects(workloads).await?;
-        match self.owners.check_owners(&mut pairs).await {
+        match self
+            .owners
+            .check_owners(&mut pairs, rendered.cluster_wide)
+            .await
+        {
             Err(StepError::Failed(_)) => Ok(false),
             checked => checked.map(|()| {
                 pairs
@@ -323,7 +332,20 @@ impl Planner {
                     found,
                 ))
             }
-            Err(Error::Refused(refusal)) if live.is_none() && is_premature(&refusal) => {
+            // The cluster would check the object against the definition that the revision replaces.
+            Err(Error::Refused(_)) if desired.has_new_definition && live.is_some() => {
+                let manager = self.cluster.task.manager();
+                let applied = live.as_ref().map(|live| {
+                    fields::extract_manifest(&fields::applied_by(live, &manager), live)
+                });
+                let mut fields = diff(&desired.object, applied.as_ref(), Some(&desired.manifest));
+                fields
+                    .retain(|change| change.to.is_some() || !change.field.starts_with("metadata."));
+                Ok(plan_change(desired, ChangeKind::Update, fields))
+            }
+            Err(Error::Refused(refusal))
+                if live.is_none() && (desired.has_new_definition || is_premature(&refusal)) =>
+            {
                 let fields = diff(&desired.object, None, Some(&desired.manifest));
                 Ok(plan_change(desired, ChangeKind::Create, fields))
             }

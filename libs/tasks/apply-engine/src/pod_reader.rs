@@ -96,7 +96,11 @@ impl PodReader {
     }
 
     fn has_to_stay_up(&self, desired: &DesiredObject, live: Option<&Value>) -> bool {
-        live.is_some_and(|live| self.stable_time.applies_to(live)) && !is_worker(desired)
+        // Only the pods of a ReplicaSet show whether they have its template.
+        let needs_pods = |live| {
+            self.stable_time.applies_to(live) || desired.kind.id == schema::kinds::Kind::ReplicaSet
+        };
+        live.is_some_and(needs_pods) && !is_worker(desired)
     }
 
     /// Lists the warnings about those pods that may have a problem which their status does not show. Sends one request

@@ -10,6 +10,7 @@ use schema::kinds::Kind;
 use serde_json::Value;
 use task_model::{ObjectRef, Options, Problem, Rendered, annotations};
 
+use crate::containers::{find_deletion_step, find_reason_to_keep};
 use crate::{
     StepError,
     api::Call,
@@ -236,8 +237,13 @@ pub(crate) async fn prune(
         .await?;
     let rules = KeepRules::read(cluster, current, earlier, options, &pairs).await?;
     for (desired, live) in pairs {
-        let Owner::ThisTask { uid } = find_owner(live.as_ref(), &cluster.task) else {
-            continue;
+        let uid = match (find_owner(live.as_ref(), &cluster.task), &live) {
+            (Owner::ThisTask { uid }, _) => uid,
+            // An earlier attempt has deleted it, and its controller has to stay until it is gone.
+            (Owner::Terminating, Some(live)) if find_deletion_step(desired.kind) < 2 => {
+                view::text(live, "/metadata/uid").to_owned()
+            }
+            _ => continue,
         };
         match live.and_then(|live| rules.find_reason(&desired, &live)) {
             None => deletable.push((desired, uid)),
@@ -287,18 +293,52 @@ pub(crate) async fn prune(
         pruned.warnings.extend(kept);
     }
 
-    deletable.sort_by_key(|(desired, _)| std::cmp::Reverse(desired.kind.tier));
-    for tier in deletable.chunk_by(|(a, _), (b, _)| a.kind.tier == b.kind.tier) {
-        for deleted in join_all(
-            tier.iter()
-                .map(|(desired, uid)| delete_object(cluster, desired, uid)),
+    deletable.sort_by_key(|(desired, _)| {
+        (
+            find_deletion_step(desired.kind),
+            std::cmp::Reverse(desired.kind.tier),
         )
-        .await
-        {
-            pruned.deleted.push(deleted?);
+    });
+    let mut steps = deletable
+        .chunk_by(|(a, _), (b, _)| find_deletion_step(a.kind) == find_deletion_step(b.kind))
+        .peekable();
+    while let Some(step) = steps.next() {
+        for tier in step.chunk_by(|(a, _), (b, _)| a.kind.tier == b.kind.tier) {
+            for deleted in join_all(
+                tier.iter()
+                    .map(|(desired, uid)| delete_object(cluster, desired, uid)),
+            )
+            .await
+            {
+                pruned.deleted.push(deleted?);
+            }
+        }
+        if steps.peek().is_some() && step[0].0.kind.is_extra {
+            wait_until_gone(cluster, step).await?;
         }
     }
     Ok(pruned)
+}
+
+/// Waits until the controllers of deleted objects have removed their finalizers.
+async fn wait_until_gone(cluster: &TaskApi, deleted: &[Deletable]) -> Result<(), StepError> {
+    let mut attempt = 0;
+    for (desired, uid) in deleted {
+        while let Some(live) = cluster
+            .get_object(&desired.path(), crate::api::Accept::Metadata)
+            .await?
+            && live["metadata"]["uid"] == **uid
+        {
+            let pause = cluster.api.pause_for(
+                attempt,
+                "it is still being deleted, so its controller has to stay",
+            );
+            pause.await.map_err(|error| object_error(desired, error))?;
+            attempt += 1;
+        }
+    }
+
+    Ok(())
 }
 
 /// Returns the task's objects that are hooks for another occasion. They stay until they leave the files.
@@ -337,7 +377,7 @@ async fn take_needed_objects(
     let with_old_pods = &observation.with_old_pods;
     let paused = with_old_pods
         .iter()
-        .find(|workload| Kind::named(&workload.kind) == Kind::Deployment);
+        .find(|workload| Kind::of(&workload.api_version, &workload.kind) == Kind::Deployment);
     let workload = paused
         .or(with_old_pods.first())
         .filter(|_| !deletable.is_empty());
@@ -402,12 +442,8 @@ fn refers_to(pod: &Value, desired: &DesiredObject) -> bool {
 /// Returns true if a prune keeps the object, whatever the live object says.
 fn is_kept_by_manifest(desired: &DesiredObject, options: &Options) -> bool {
     find_keep_mark(&desired.manifest, annotations::KEEP_WHEN_PRUNED).is_some()
-        || is_volume(desired) && !options.prune_volumes
-}
-
-/// Returns true for the kind that is kept because of its data.
-fn is_volume(desired: &DesiredObject) -> bool {
-    desired.kind.id == Kind::PersistentVolumeClaim
+        || (desired.kind.is_volume() && !options.prune_volumes)
+        || (desired.kind.contains_objects() && !options.prune_cluster_wide)
 }
 
 /// Decides which of the dropped objects a prune keeps on purpose.
@@ -415,6 +451,8 @@ pub(crate) struct KeepRules {
     prune_volumes: bool,
     /// True if the task has or had volumes, whose data may need its generated passwords.
     has_volumes: bool,
+    /// Reasons why Namespaces and definitions stay.
+    containers: std::collections::BTreeMap<ObjectRef, String>,
 }
 
 impl KeepRules {
@@ -436,10 +474,36 @@ impl KeepRules {
         for namespace in namespaces {
             has_volumes = has_volumes || has_unlisted_claims(cluster, namespace).await?;
         }
-        Ok(Self {
+
+        let mut rules = Self {
             prune_volumes: options.prune_volumes,
             has_volumes,
-        })
+            containers: Default::default(),
+        };
+        let mut staying: Vec<_> = current
+            .objects
+            .iter()
+            .map(|object| view::object_ref(&object.manifest))
+            .collect();
+        let existing = || {
+            dropped
+                .iter()
+                .filter_map(|(desired, live)| Some((desired, live.as_ref()?)))
+        };
+        staying.extend(
+            existing()
+                .filter(|(desired, live)| rules.find_reason(desired, live).is_some())
+                .map(|(kept, _)| kept.object.clone()),
+        );
+
+        for (container, _) in existing().filter(|(desired, _)| desired.kind.contains_objects()) {
+            if let Some(reason) = find_reason_to_keep(cluster, container, &staying, options).await?
+            {
+                rules.containers.insert(container.object.clone(), reason);
+            }
+        }
+
+        Ok(rules)
     }
 
     /// Returns the reason why an object stays; `None` if it is deleted.
@@ -456,11 +520,15 @@ impl KeepRules {
             return Some(format!("was kept because of `{key}: {value}`"));
         }
 
+        if desired.kind.contains_objects() {
+            return self.containers.get(&desired.object).cloned();
+        }
+
         // Objects from before 0.8.0 have the mark only in their stored manifests.
         let is_generated = is_generated_secret(live) || is_generated_secret(&desired.manifest);
         let content = if self.prune_volumes {
             return None;
-        } else if is_volume(desired) {
+        } else if desired.kind.is_volume() {
             "its data"
         } else if was_kept_as_data || (self.has_volumes && is_generated) {
             "its generated values, which the task's volumes may need"

@@ -156,6 +156,7 @@ impl JobRecord {
 }
 
 /// State of the task in a namespace.
+#[derive(Default)]
 pub(crate) struct TaskNamespace {
     pub parent: Value,
     pub records: ApplyRecords,

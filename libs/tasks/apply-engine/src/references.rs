@@ -25,7 +25,8 @@ const MISSING_REFERENCE: &str = "missing_reference";
 /// Code of the warning that a deletion keeps an object for another one, and of the error that a key cannot go.
 const STILL_NEEDED: &str = "still_needed";
 /// Kinds that need the objects they refer to for as long as they exist.
-const USER_KINDS: [Kind; 4] = [
+const USER_KINDS: [Kind; 5] = [
+    Kind::DaemonSet,
     Kind::Deployment,
     Kind::StatefulSet,
     Kind::CronJob,
@@ -130,7 +131,7 @@ fn list_mounted_keys(object: &Value) -> Vec<Need> {
 
 fn can_be_needed(object: &ObjectRef) -> bool {
     matches!(
-        Kind::named(&object.kind),
+        Kind::of(&object.api_version, &object.kind),
         Kind::Service | Kind::ConfigMap | Kind::Secret
     )
 }
@@ -282,7 +283,7 @@ async fn read_target(
     target: &ObjectRef,
 ) -> Result<Option<Option<Value>>, StepError> {
     let path = object_path(
-        Kind::named(&target.kind).definition(),
+        Kind::of(&target.api_version, &target.kind).definition(),
         &target.namespace,
         &target.name,
     );

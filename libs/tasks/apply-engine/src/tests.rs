@@ -459,6 +459,7 @@ fn an_object_that_changes_its_api_version_is_not_pruned() {
         name,
         kind: "JobSet".to_owned(),
         api_versions,
+        cluster_scoped: false,
     }];
     let revision = |version: &str, name: &str| {
         let api_version = format!("jobset.x-k8s.io/{version}");

@@ -32,7 +32,7 @@ pub(crate) fn list<'a>(value: &'a Value, pointer: &str) -> &'a [Value] {
 }
 
 pub(crate) fn kind(object: &Value) -> Kind {
-    Kind::named(text(object, "/kind"))
+    Kind::of(text(object, "/apiVersion"), text(object, "/kind"))
 }
 
 /// Returns a label. A JSON pointer does not work, because the key may contain `/`.

@@ -2,6 +2,7 @@
 //! were edited, were deleted or changed their health, so that these tasks are checked early. Records the ends of Jobs,
 //! and the times of pods.
 
+mod all_kinds;
 mod index;
 #[cfg(test)]
 mod tests;
@@ -12,7 +13,7 @@ use back_off::Backoff;
 use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use index::HealthIndex;
 use jiff::Timestamp;
-use schema::kinds::{self, ALLOWED_KINDS, AllowedKind, Kind};
+use schema::kinds::{ALLOWED_KINDS, AllowedKind, Kind};
 use task_model::{ExtraKind, TaskKey};
 use tokio::sync::mpsc::Sender;
 use tokio_util::sync::CancellationToken;
@@ -46,7 +47,7 @@ impl Engine {
     ) {
         let running = ALLOWED_KINDS
             .iter()
-            .map(|kind| self.watch_kind(kind, WATCHED_OBJECTS, namespaces, &changed));
+            .map(|kind| self.watch_kind(kind, select_watched(kind), namespaces, None, &changed));
         // Every replica gets every event, and `join_all` would poll the watches of all kinds for each.
         shutdown
             .run_until_cancelled(running.collect::<FuturesUnordered<_>>().count())
@@ -63,8 +64,8 @@ impl Engine {
         let Some(api_version) = kind.api_versions.first() else {
             return;
         };
-        let kind = kinds::intern_extra_kind(api_version, &kind.kind, kind.name.plural());
-        self.watch_kind(kind, WATCHED_OBJECTS, namespaces, &changed)
+        let kind = manifests::intern_kind(api_version, kind);
+        self.watch_kind(kind, select_watched(kind), namespaces, None, &changed)
             .await;
     }
 
@@ -76,16 +77,24 @@ impl Engine {
             .into_iter()
             .filter(|_| self.pod_times.is_some());
         join_all(selectors.map(|selector| {
-            self.watch_kind(Kind::Pod.definition(), selector, &namespaces, &changed)
+            self.watch_kind(
+                Kind::Pod.definition(),
+                selector,
+                &namespaces,
+                None,
+                &changed,
+            )
         }))
         .await;
     }
 
+    /// Watches as the process itself, or as the user `run_as`. Only the first measures pods.
     async fn watch_kind(
         &self,
         kind: &'static AllowedKind,
         selector: &'static str,
         namespaces: &[String],
+        run_as: Option<&str>,
         changed: &Sender<TaskKey>,
     ) {
         let response_timeout = self.api.request_timeout();
@@ -103,13 +112,19 @@ impl Engine {
                     } else {
                         Accept::Metadata
                     });
+            let objects = objects.acting_as(self.api.for_session(
+                run_as,
+                SendDeadline::unlimited(),
+                Duration::ZERO,
+            ));
             let pods = self
                 .pod_times
                 .as_ref()
-                .filter(|_| kind.id == Kind::Pod)
+                .filter(|_| kind.id == Kind::Pod && run_as.is_none())
                 .map(PodTimes::add_watch);
             let watch = HealthWatch {
                 api: self.api.clone(),
+                run_as: run_as.map(str::to_owned),
                 path,
                 selector,
                 objects,
@@ -120,6 +135,15 @@ impl Engine {
             watch.run(kind.kind)
         });
         join_all(watches).await;
+    }
+}
+
+/// Returns the label selector for the objects of tasks. The ReplicaSets of Deployments only inherit the task's label.
+fn select_watched(kind: &AllowedKind) -> &'static str {
+    if kind.id == Kind::ReplicaSet {
+        "marea.dev/task,!pod-template-hash"
+    } else {
+        WATCHED_OBJECTS
     }
 }
 
@@ -136,6 +160,7 @@ fn watch_paths(kind: &AllowedKind, namespaces: &[String]) -> Vec<String> {
 /// Watch of a kind, in a namespace or in all namespaces.
 struct HealthWatch {
     api: Api,
+    run_as: Option<String>,
     path: String,
     selector: &'static str,
     objects: ObjectWatch,
@@ -197,9 +222,11 @@ impl HealthWatch {
     }
 
     async fn list_objects(&mut self) -> Result<(), Error> {
-        let session =
-            self.api
-                .for_session(None, SendDeadline::unlimited(), Duration::from_secs(10));
+        let session = self.api.for_session(
+            self.run_as.as_deref(),
+            SendDeadline::unlimited(),
+            Duration::from_secs(10),
+        );
         let accept = if self.index.follows_health() {
             Accept::Object
         } else {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schema::other_kinds::DEFINITION;
 use serde_json::{Map, Value, json};
 use task_model::{TaskId, Tenant, access::Policy};
 
@@ -85,11 +86,16 @@ impl RenderContext<'_> {
     pub fn complete(&self, object: &Object, added: &mut Additions, report: &mut Report) -> Value {
         let mut value = schema_check::to_json(&object.node, object.kind.schema());
         let metadata = child_map(&mut value, "metadata");
-        metadata.insert("namespace".into(), object.namespace(self.tenant).into());
+        if object.kind.is_namespaced {
+            metadata.insert("namespace".into(), object.namespace(self.tenant).into());
+        } else {
+            metadata.remove("namespace");
+        }
         if let Some(Value::Object(annotations)) = metadata.get_mut("annotations") {
             annotations.retain(|key, _| !is_dropped_annotation(key));
         }
         self.add_labels(metadata);
+        remove_placeholders(object, &mut value);
         if let Some(path) = object.kind.template {
             let template = path.iter().fold(&mut value, |v, key| &mut v[*key]);
             if !path.is_empty() {
@@ -103,7 +109,10 @@ impl RenderContext<'_> {
             }
             if self.defaults == Defaults::Add {
                 self.add_credentials(object, template, added);
-                self.complete_pod(object, child_map(template, "spec"), added, report);
+                // The cluster's administrator gets exactly the pods that it asks for.
+                if !self.tenant.cluster_wide {
+                    self.complete_pod(object, child_map(template, "spec"), added, report);
+                }
             }
         }
         value
@@ -203,6 +212,33 @@ impl RenderContext<'_> {
             .map(describe)
             .collect::<Vec<_>>()
             .join(", ")
+    }
+}
+
+/// Removes empty fields that controllers fill. An apply would otherwise conflict with their values, or erase them.
+fn remove_placeholders(object: &Object, value: &mut Value) {
+    if object.kind.is("ClusterRole") && value["aggregationRule"].is_object() {
+        value.as_object_mut().map(|fields| fields.remove("rules"));
+    }
+
+    let holders = match object.kind.kind {
+        _ if object.kind.is_custom => return,
+        "APIService" => vec!["/spec".to_owned()],
+        DEFINITION => vec!["/spec/conversion/webhook/clientConfig".to_owned()],
+        _ => {
+            let count = value["webhooks"].as_array().map_or(0, Vec::len);
+            (0..count)
+                .map(|i| format!("/webhooks/{i}/clientConfig"))
+                .collect()
+        }
+    };
+    for pointer in holders {
+        if let Some(Value::Object(holder)) = value.pointer_mut(&pointer) {
+            // `Cg==` is a line break, which old clusters needed in place of nothing.
+            holder.retain(|key, bundle| {
+                key != "caBundle" || !matches!(bundle.as_str(), None | Some("" | "Cg=="))
+            });
+        }
     }
 }
 

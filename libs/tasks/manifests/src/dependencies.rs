@@ -6,7 +6,7 @@ use task_model::{ObjectRef, SourceFile, Tenant};
 
 use crate::{
     object::Object,
-    policy::annotations::{DEPENDS_ON, parse_dependencies},
+    policy::annotations::{DEPENDS_ON, locate_dependency, parse_dependencies},
     report::Report,
 };
 
@@ -75,7 +75,8 @@ fn find_dependencies(
         .and_then(parse_dependencies)
         .unwrap_or_default()
     {
-        match indexes.get(&(namespace, kind, name)) {
+        let mut places = locate_dependency(namespace, kind).into_iter();
+        match places.find_map(|(namespace, kind)| indexes.get(&(namespace, kind, name))) {
             Some(index) => found.extend(*index),
             None => missing.push(format!("{kind}/{name}")),
         }

@@ -2,6 +2,7 @@
 //! and policies into Marea's own annotations, so that cluster-applier knows nothing of hooks.
 
 mod generated_names;
+mod guards;
 mod hook;
 mod keep;
 mod order;
@@ -18,6 +19,7 @@ use serde_json::Value;
 use task_model::{ObjectRef, SourceFile, Tenant};
 pub use warnings::warn_unused_annotations;
 
+use crate::kinds::{KindDecision, decide_kind};
 use crate::{
     complete::Additions,
     field::Field,
@@ -142,14 +144,14 @@ pub fn add_annotations(
             }
         }
     }
-    let steps = order::find_steps(objects, values, occasion, tenant);
+    let steps = order::find_steps(files, objects, values, occasion, tenant);
     order::add_dependencies(files, objects, values, &steps, tenant, added, report);
 }
 
 /// Refuses a hook of an extra kind that would have to run again in each upgrade. Marea can replace only Jobs and Pods.
 fn refuse_unrepeatable_hook(files: &[SourceFile], object: &Object, report: &mut Report) {
     let root = object.root();
-    if object.kind.is_extra
+    if object.kind.is_custom
         && is_name_of_run(object.kind.kind)
         && let Some(hook) = Hook::of(&root)
         && hook.phase(Occasion::Upgrade).is_some()
@@ -174,10 +176,17 @@ fn identify_object(root: &Field<'_>, tenant: &Tenant) -> ObjectRef {
             .unwrap_or_default()
             .to_owned()
     };
-    let namespace =
-        Some(text(&["metadata", "namespace"])).filter(|namespace| !namespace.is_empty());
+    let decision = decide_kind(&text(&["apiVersion"]), &text(&["kind"]), tenant);
+    let namespace = match text(&["metadata", "namespace"]) {
+        _ if matches!(decision, KindDecision::Allowed(kind) if !kind.is_namespaced) => {
+            String::new()
+        }
+        own if own.is_empty() => tenant.default_namespace().to_owned(),
+        own => own,
+    };
+
     ObjectRef {
-        namespace: namespace.unwrap_or_else(|| tenant.default_namespace().to_owned()),
+        namespace,
         api_version: text(&["apiVersion"]),
         kind: text(&["kind"]),
         name: text(&["metadata", "name"]),

@@ -1,7 +1,10 @@
 //! Decides which kinds a task may contain, and suggests alternatives for the others.
 
-use schema::kinds::{ALLOWED_KINDS, AllowedKind, Kind, find_allowed_kind, intern_extra_kind};
-use task_model::ExtraKind;
+use schema::{
+    kinds::{ALLOWED_KINDS, AllowedKind, Kind, find_allowed_kind, split_api_version},
+    other_kinds::{find_kubernetes_kind, intern_extra_kind},
+};
+use task_model::{ExtraKind, Tenant};
 
 use crate::autoscaling_v1;
 
@@ -15,27 +18,56 @@ pub enum KindDecision {
     Refused(&'static str, String),
 }
 
+/// Code of the problem about a kind that the cluster does not serve yet.
+pub const KIND_NOT_SERVED: &str = "kind_not_served";
+
 /// API groups of Kubernetes that have no allowed kind, but had one or are easily mistaken for the group of one.
 const RELATED_GROUPS: [&str; 2] = ["extensions", "authorization.k8s.io"];
 
-/// Decides about an `apiVersion` and `kind`. `extra_kinds` are those that the tenant may use in addition to
-/// [`ALLOWED_KINDS`].
-pub fn decide_kind(api_version: &str, kind: &str, extra_kinds: &[ExtraKind]) -> KindDecision {
+/// Remedy for everything that only the cluster's administrator may apply.
+pub const CLUSTER_WIDE_REMEDY: &str = "to apply it with Marea, the tenant needs `--cluster-wide`, an option of `marea tenant set`, `marea up` and `marea check`";
+
+/// Returns the kind with this definition, in one of its versions.
+pub fn intern_kind(api_version: &str, extra: &ExtraKind) -> &'static AllowedKind {
+    intern_extra_kind(
+        api_version,
+        &extra.kind,
+        extra.name.plural(),
+        !extra.cluster_scoped,
+    )
+}
+
+/// Decides about an `apiVersion` and `kind`. The `extra_kinds` of a tenant with `cluster_wide` have to include the custom
+/// kinds that the task defines, and that the cluster serves.
+pub fn decide_kind(api_version: &str, kind: &str, tenant: &Tenant) -> KindDecision {
     if let Some(found) = find_allowed_kind(api_version, kind) {
         return KindDecision::Allowed(found);
     }
     if (api_version, kind) == (autoscaling_v1::API_VERSION, "HorizontalPodAutoscaler") {
         return KindDecision::Allowed(Kind::HorizontalPodAutoscaler.definition());
     }
+    if tenant.cluster_wide
+        && let Some(known) = find_kubernetes_kind(api_version, kind)
+    {
+        return KindDecision::Allowed(known);
+    }
     if (api_version, kind) == ("v1", "Namespace") {
         return KindDecision::Namespace;
     }
-    let group = api_version.split_once('/').map_or("", |(group, _)| group);
-    if let Some(extra) = extra_kinds
+
+    let (group, _) = split_api_version(api_version);
+    let mut extras = tenant
+        .extra_kinds
         .iter()
-        .find(|extra| extra.kind == kind && extra.name.group() == group)
+        .filter(|extra| tenant.cluster_wide || !extra.cluster_scoped);
+    if let Some(extra) = extras
+        .clone()
+        .find(|extra| extra.matches(api_version, kind))
     {
-        return decide_extra_version(api_version, extra);
+        return KindDecision::Allowed(intern_kind(api_version, extra));
+    }
+    if let Some(extra) = extras.find(|extra| extra.kind == kind && extra.name.group() == group) {
+        return refuse_extra_version(api_version, extra, tenant);
     }
     let served = ALLOWED_KINDS
         .iter()
@@ -44,37 +76,53 @@ pub fn decide_kind(api_version: &str, kind: &str, extra_kinds: &[ExtraKind]) -> 
     if let Some(served) = served {
         return refuse_version(api_version, served);
     }
-    let message = match suggest_alternative(kind) {
-        Some(hint) => format!("a task cannot contain a {kind}: {hint}"),
-        None => describe_unknown_kind(api_version, kind, group),
+
+    let known = ALLOWED_KINDS
+        .iter()
+        .map(|k| k.kind)
+        .chain(["Namespace", "List"]);
+    let near = document::find_nearest(kind, known).filter(|_| is_kubernetes_group(group));
+    let message = match (suggest_alternative(kind), near) {
+        (None, Some(near)) if find_kubernetes_kind(api_version, kind).is_none() => {
+            format!("unknown kind {kind}: did you mean {near}?")
+        }
+        _ if tenant.cluster_wide => {
+            let message = format!(
+                "the cluster does not serve {kind} (`{api_version}`): install its CustomResourceDefinition or API service \
+                 first, add the definition to this task, or correct the name"
+            );
+            return KindDecision::Refused(KIND_NOT_SERVED, message);
+        }
+        (Some(hint), _) => format!("a task cannot contain a {kind}: {hint}; {CLUSTER_WIDE_REMEDY}"),
+        (None, _) => format!(
+            "{}; {CLUSTER_WIDE_REMEDY}",
+            describe_unknown_kind(api_version, kind, group)
+        ),
     };
     KindDecision::Refused("kind_not_allowed", message)
 }
 
 /// Returns true for the API groups in which the name of an allowed kind means that kind, even with a wrong
 /// `apiVersion`. In other groups it means another kind, such as the Job of Volcano.
-fn is_kubernetes_group(group: &str) -> bool {
+pub fn is_kubernetes_group(group: &str) -> bool {
     RELATED_GROUPS.contains(&group) || ALLOWED_KINDS.iter().any(|known| known.group == group)
 }
 
-fn decide_extra_version(api_version: &str, extra: &ExtraKind) -> KindDecision {
-    let ExtraKind {
-        name,
-        kind,
-        api_versions,
-    } = extra;
-    if extra.matches(api_version, kind) {
-        return KindDecision::Allowed(intern_extra_kind(api_version, kind, name.plural()));
-    }
-    let message = format!(
-        "the tenant may use {kind} as {}, not as `{api_version}`; if the cluster serves this version by now, the \
-         administrator has to allow the kind again",
-        api_versions
-            .iter()
-            .map(|version| format!("`{version}`"))
-            .collect::<Vec<_>>()
-            .join(" or ")
+fn refuse_extra_version(api_version: &str, extra: &ExtraKind, tenant: &Tenant) -> KindDecision {
+    let versions: Vec<_> = extra
+        .api_versions
+        .iter()
+        .map(|version| format!("`{version}`"))
+        .collect();
+    let mut message = format!(
+        "the tenant may use {} as {}, not as `{api_version}`",
+        extra.kind,
+        versions.join(" or ")
     );
+    if !tenant.cluster_wide {
+        message.push_str("; if the cluster serves this version by now, the administrator has to allow the kind again");
+    }
+
     KindDecision::Refused("api_version", message)
 }
 
@@ -106,17 +154,10 @@ fn refuse_version(api_version: &str, served: &AllowedKind) -> KindDecision {
 }
 
 fn describe_unknown_kind(api_version: &str, kind: &str, group: &str) -> String {
-    let known = ALLOWED_KINDS
-        .iter()
-        .map(|k| k.kind)
-        .chain(["Namespace", "List"]);
-    if let Some(near) = document::find_nearest(kind, known).filter(|_| is_kubernetes_group(group)) {
-        return format!("unknown kind {kind}: did you mean {near}?");
-    }
     if group.contains('.') && !group.ends_with(".k8s.io") {
         return format!(
-            "{kind} (`{api_version}`) is a custom resource, which the administrator has to allow; a task may contain {}",
-            list_allowed_kinds()
+            "{kind} (`{api_version}`) is a custom resource, which the administrator has to allow with `marea tenant set \
+             --allow-kind`, if it has a namespace"
         );
     }
     format!(
@@ -136,10 +177,6 @@ fn list_allowed_kinds() -> String {
 /// Suggests what to use instead of a kind that is not allowed.
 fn suggest_alternative(kind: &str) -> Option<&'static str> {
     Some(match kind {
-        "DaemonSet" => {
-            "use a Deployment with topologySpreadConstraints to spread pods over nodes; only the administrator can run one pod per node"
-        }
-        "ReplicaSet" => "use a Deployment (apps/v1), which creates its ReplicaSets",
         "ReplicationController" => {
             "use a Deployment (apps/v1) and write the selector as matchLabels"
         }

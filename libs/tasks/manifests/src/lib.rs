@@ -6,6 +6,9 @@
 //!
 //! The crate does no I/O. The result depends only on the files, the tenant, the task's id and the [`Occasion`].
 
+use std::collections::BTreeSet;
+
+use schema::kinds::split_api_version;
 use serde_json::Value;
 use task_model::{
     ExtraKind, ObjectRef, Problem, Rendered, SourceFile, TaskId, Tenant, limits,
@@ -18,6 +21,7 @@ mod byte_order_marks;
 mod certificate;
 mod complete;
 mod defaults;
+mod defined_kinds;
 mod dependencies;
 mod emit;
 mod equality;
@@ -62,6 +66,7 @@ pub use generated_keys::GeneratedKeys;
 pub use growth::list_growth;
 pub use hooks::{Occasion, find_keep_annotation, is_hook, is_never_updated, list_never_marks};
 pub use images::{choose_image, list_images, replace_images, strip_version};
+pub use kinds::{KIND_NOT_SERVED, intern_kind};
 pub use placement::{Placement, render_placed};
 pub use policy::annotations;
 pub use recheck::check_rendered;
@@ -102,12 +107,53 @@ pub struct ParsedObjects {
 /// Checks limits, file names and YAML syntax, and that there is at least one object. Kinds, fields and policy are left
 /// to [`render`].
 pub fn check_syntax(files: &[SourceFile]) -> Vec<Problem> {
+    read_outline(files).problems
+}
+
+/// Result of [`read_outline`].
+#[derive(Debug, Clone, PartialEq)]
+pub struct Outline {
+    /// The result of [`check_syntax`].
+    pub problems: Vec<Problem>,
+    /// `apiVersion` and `kind` of the objects whose kinds only a cluster can know.
+    pub unknown_kinds: BTreeSet<(String, String)>,
+}
+
+impl Outline {
+    /// Makes up definitions of the unknown custom kinds, for checks without a cluster.
+    pub fn assume_kinds(&self) -> Vec<ExtraKind> {
+        self.unknown_kinds
+            .iter()
+            .filter_map(defined_kinds::assume_kind)
+            .collect()
+    }
+
+    /// Returns those of a cluster's kinds that the files use, in any version.
+    pub fn select_kinds(&self, mut served: Vec<ExtraKind>) -> Vec<ExtraKind> {
+        served.retain(|extra| {
+            self.unknown_kinds.iter().any(|(api_version, kind)| {
+                extra.kind == *kind && extra.name.group() == split_api_version(api_version).0
+            })
+        });
+        served
+    }
+}
+
+/// Checks the syntax, and lists the unknown kinds.
+pub fn read_outline(files: &[SourceFile]) -> Outline {
     let mut report = Report::default();
     let documents = read_documents(files, &mut report);
     if report.error_count() == 0 && documents.is_empty() {
         report_empty(files, "no objects; send at least one manifest", &mut report);
     }
-    report.finish()
+
+    let nodes = documents
+        .into_iter()
+        .flat_map(|(_, document)| object::flatten_lists(document.root, &mut Report::default()));
+    Outline {
+        problems: report.finish(),
+        unknown_kinds: defined_kinds::list_unknown_kinds(&nodes.collect::<Vec<_>>()),
+    }
 }
 
 /// Validates files against Kubernetes and the tenant's permissions, and completes the objects.
@@ -234,23 +280,41 @@ fn read_objects(
     tenant: &Tenant,
     report: &mut Report,
 ) -> (Vec<Object>, Vec<ObjectRef>) {
-    let mut found = Vec::new();
-    let mut left_out = Vec::new();
     let documents = read_documents(files, report);
     let has_documents = !documents.is_empty();
     let has_objects = documents
         .iter()
         .any(|(_, document)| object::contains_object(&document.root));
+    let mut nodes = Vec::new();
     for (i, document) in documents {
         report.enter_file(&files::displayed_name(&files[i].name));
-        for node in object::flatten_lists(document.root, report) {
-            match hooks::find_unused_hook(&node, tenant, report) {
-                Some(hook) => left_out.push(hook),
-                None => found.extend(object::read_object(node, i, document.index, tenant, report)),
-            }
-            report.leave_object();
-        }
+        let flattened = object::flatten_lists(document.root, report);
+        nodes.extend(flattened.into_iter().map(|node| (i, document.index, node)));
     }
+
+    let with_defined_kinds;
+    let tenant = if tenant.cluster_wide {
+        let defined = defined_kinds::list_defined_kinds(nodes.iter().map(|(_, _, node)| node));
+        with_defined_kinds = Tenant {
+            extra_kinds: [defined, tenant.extra_kinds.clone()].concat(),
+            ..tenant.clone()
+        };
+        &with_defined_kinds
+    } else {
+        tenant
+    };
+
+    let mut found = Vec::new();
+    let mut left_out = Vec::new();
+    for (i, index, node) in nodes {
+        report.enter_file(&files::displayed_name(&files[i].name));
+        match hooks::find_unused_hook(&node, tenant, report) {
+            Some(hook) => left_out.push(hook),
+            None => found.extend(object::read_object(node, i, index, tenant, report)),
+        }
+        report.leave_object();
+    }
+
     hooks::name_generated_hooks(&mut found);
     report.enter_file("");
     let count = found.len() + left_out.len();
@@ -302,12 +366,8 @@ fn report_duplicates(
 ) {
     let mut seen = std::collections::HashMap::new();
     for object in objects.iter().filter(|o| !o.name().is_empty()) {
-        let key = (
-            object.kind.group,
-            object.kind.kind,
-            object.namespace(tenant),
-            object.name(),
-        );
+        // Without the group, because dependencies and messages name an object by its kind.
+        let key = (object.kind.kind, object.namespace(tenant), object.name());
         if let Some(first) = seen.insert(key, object) {
             object.enter(files, report);
             let place = format!(
@@ -371,33 +431,48 @@ fn complete_objects(
         document: 0,
         line: 0,
     });
-    let uses = |extra: &&ExtraKind| {
-        objects
-            .iter()
-            .any(|o| o.kind.is_extra && o.kind.kind == extra.kind)
-    };
-    let extra_kinds = context
-        .tenant
-        .extra_kinds
-        .iter()
-        .filter(uses)
-        .cloned()
-        .collect::<Vec<_>>();
+    let tenant = context.tenant;
+    let extra_kinds = list_extra_kinds(objects);
     Rendered {
         objects: own.chain(hpas).collect(),
         added: added.finish(),
-        run_as: impersonated_user(context.tenant),
-        make_namespaces: context.tenant.every_namespace,
+        run_as: impersonated_user(tenant),
+        make_namespaces: tenant.every_namespace || tenant.cluster_wide,
+        cluster_wide: tenant.cluster_wide,
         needs: objects.iter().flat_map(needs::find_needs).collect(),
-        pod_security: (!extra_kinds.is_empty()).then_some(context.tenant.policy),
+        pod_security: (!extra_kinds.is_empty() && !tenant.cluster_wide).then_some(tenant.policy),
         extra_kinds,
         left_out: vec![],
         namespace: None,
     }
 }
 
-/// Returns the user name of the tenant's ServiceAccount, for impersonation.
+/// Returns the definitions of the objects' extra kinds.
+fn list_extra_kinds(objects: &[Object]) -> Vec<ExtraKind> {
+    let kinds: BTreeSet<_> = objects
+        .iter()
+        .map(|object| object.kind)
+        .filter(|kind| kind.is_extra)
+        .collect();
+    let define = |kind: &schema::kinds::AllowedKind| {
+        Some(ExtraKind {
+            name: schema::other_kinds::name_definition(kind)
+                .trim_end_matches('.')
+                .parse()
+                .ok()?,
+            kind: kind.kind.to_owned(),
+            api_versions: vec![kind.api_version()],
+            cluster_scoped: !kind.is_namespaced,
+        })
+    };
+    kinds.into_iter().filter_map(define).collect()
+}
+
+/// Returns the user as which cluster-applier acts for the tenant. `marea up` acts as its own user.
 pub fn impersonated_user(tenant: &Tenant) -> Option<String> {
+    if tenant.cluster_wide && !tenant.every_namespace {
+        return Some(task_model::access::CLUSTER_WIDE_USER.to_owned());
+    }
     let account = tenant.service_account.as_ref()?;
     Some(format!(
         "system:serviceaccount:{}:{account}",

@@ -58,8 +58,11 @@ impl Object {
         format!("{}/{}", self.kind.kind, self.name())
     }
 
-    /// Returns the object's namespace, or the tenant's default.
+    /// Returns the object's namespace, or the tenant's default. Empty if the object belongs to the whole cluster.
     pub fn namespace<'o>(&'o self, tenant: &'o Tenant) -> &'o str {
+        if !self.kind.is_namespaced {
+            return "";
+        }
         let own = self
             .node
             .entry("metadata")
@@ -233,7 +236,7 @@ fn check_kind(
     let kind = require_text(&root, "kind", report);
     report.enter_object(kind.unwrap_or("object"), object_name(node));
     let api_version = require_text(&root, "apiVersion", report);
-    match kinds::decide_kind(api_version?, kind?, &tenant.extra_kinds) {
+    match kinds::decide_kind(api_version?, kind?, tenant) {
         KindDecision::Allowed(kind) => Some(kind),
         KindDecision::Namespace => {
             check_namespace(&root, tenant, report);

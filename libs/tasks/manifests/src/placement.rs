@@ -1,6 +1,7 @@
 //! Places the objects that name no namespace in the one that a revision asks for.
 
 use serde_json::Value;
+use task_model::ExtraKind;
 use task_model::{Problem, Rendered, SourceFile, TaskId, Tenant};
 
 use crate::{
@@ -15,6 +16,8 @@ pub struct Placement {
     pub namespace: String,
     /// Revision whose objects are in the cluster.
     pub earlier: Option<Rendered>,
+    /// Custom kinds that the cluster serves. They count only for a tenant that may use every kind.
+    pub served_kinds: Vec<ExtraKind>,
 }
 
 /// Renders a revision with defaults. A task whose objects went to the tenant's first namespace without being asked
@@ -26,7 +29,21 @@ pub fn render_placed(
     occasion: Occasion,
     placement: &Placement,
 ) -> Rendering {
-    let Placement { namespace, earlier } = placement;
+    let Placement {
+        namespace,
+        earlier,
+        served_kinds,
+    } = placement;
+    let with_served_kinds;
+    let tenant = if tenant.cluster_wide {
+        with_served_kinds = Tenant {
+            extra_kinds: served_kinds.clone(),
+            ..tenant.clone()
+        };
+        &with_served_kinds
+    } else {
+        tenant
+    };
     if namespace.is_empty() {
         return render_revision(files, tenant, task, Defaults::Add, occasion);
     }
@@ -47,7 +64,7 @@ pub fn render_placed(
         };
     }
 
-    if !tenant.owns_namespace(namespace) {
+    if !tenant.may_use_namespace(namespace) {
         let message = describe_foreign_namespace(namespace, tenant, &Report::default());
         let problem = Problem::error("foreign_namespace", message).at("namespace");
         return Rendering {

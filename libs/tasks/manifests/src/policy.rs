@@ -22,6 +22,10 @@ pub use security::Pod;
 /// requires may be missing, because Marea adds them later.
 pub fn check(object: &Object, tenant: &Tenant, defaults: Defaults, report: &mut Report) {
     metadata::check(object, tenant, report);
+    // The cluster's administrator could lift any other limit.
+    if tenant.cluster_wide {
+        return;
+    }
     check_kind(object, tenant, report);
     if let Some(spec) = object.pod_spec() {
         CapabilityCheck { tenant, report }.check_pod(&spec);
@@ -40,7 +44,13 @@ fn check_kind(object: &Object, tenant: &Tenant, report: &mut Report) {
     let root = object.root();
     match object.kind.id {
         Kind::Ingress => CapabilityCheck { tenant, report }.check_ingress(&root),
-        Kind::Role => rbac::check_role(&root, report),
+        Kind::DaemonSet => {
+            CapabilityCheck { tenant, report }.check_daemon_set(&root.get_or_absent("kind"))
+        }
+        Kind::Role => {
+            rbac::check_role(&root, report);
+            CapabilityCheck { tenant, report }.check_role(&root);
+        }
         Kind::RoleBinding => rbac::check_binding(&root, tenant, report),
         Kind::Secret => CapabilityCheck { tenant, report }.check_secret(&root),
         Kind::Service => CapabilityCheck { tenant, report }.check_service(&root),
@@ -53,6 +63,7 @@ fn check_kind(object: &Object, tenant: &Tenant, report: &mut Report) {
         | Kind::PersistentVolumeClaim
         | Kind::Pod
         | Kind::PodDisruptionBudget
+        | Kind::ReplicaSet
         | Kind::ServiceAccount
         | Kind::StatefulSet
         | Kind::Other => {}

@@ -19,6 +19,17 @@ use crate::{
 /// Nothing is rendered again, so the objects must already have the settings that `restricted` requires. Problems refer
 /// to the files and lines of the original submission; objects that Marea added have none.
 pub fn check_rendered(rendered: &Rendered, tenant: &Tenant) -> Vec<Problem> {
+    let with_own_kinds;
+    let tenant = if tenant.cluster_wide {
+        with_own_kinds = Tenant {
+            extra_kinds: rendered.extra_kinds.clone(),
+            ..tenant.clone()
+        };
+        &with_own_kinds
+    } else {
+        tenant
+    };
+
     let mut report = Report::default();
     let objects = rendered
         .objects
@@ -32,7 +43,13 @@ pub fn check_rendered(rendered: &Rendered, tenant: &Tenant) -> Vec<Problem> {
         check_added_autoscaler(object, original, tenant, &mut report);
     }
     report.enter_file("");
-    if rendered.run_as != impersonated_user(tenant) {
+    if rendered.cluster_wide && !tenant.cluster_wide {
+        let message = "the revision was rendered with `--cluster-wide`, which the tenant no longer has; submit the files again";
+        report.push(
+            Position::default(),
+            Problem::error("other_service_account", message),
+        );
+    } else if rendered.run_as != impersonated_user(tenant) && !tenant.cluster_wide {
         report.push(
             Position::default(),
             describe_changed_account(rendered.run_as.as_deref(), tenant),
@@ -113,7 +130,7 @@ fn read_object<'r>(
         line: rendered.line,
         column: 0,
     };
-    let kind = match kinds::decide_kind(text("apiVersion"), text("kind"), &tenant.extra_kinds) {
+    let kind = match kinds::decide_kind(text("apiVersion"), text("kind"), tenant) {
         KindDecision::Allowed(kind) => kind,
         KindDecision::Refused(code, message) => {
             report.enter_file(&rendered.file);
@@ -124,7 +141,7 @@ fn read_object<'r>(
             report.push(position, Problem::error(code, message).at("kind"));
             return None;
         }
-        // Namespaces are never rendered.
+        // Only a revision with `cluster_wide` has one, and is refused for that.
         KindDecision::Namespace => return None,
     };
     Some((

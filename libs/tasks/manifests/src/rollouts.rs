@@ -117,7 +117,8 @@ pub fn depends_on(manifest: &Value, other: &Value) -> bool {
 }
 
 pub(crate) fn read_kind(manifest: &Value) -> Kind {
-    Kind::named(manifest["kind"].as_str().unwrap_or_default())
+    let text = |key: &str| manifest[key].as_str().unwrap_or_default();
+    Kind::of(text("apiVersion"), text("kind"))
 }
 
 pub(crate) fn are_neighbours(one: &Value, other: &Value) -> bool {

@@ -26,6 +26,7 @@ pub fn check(object: &Object, report: &mut Report) {
     match object.kind.id {
         Kind::ConfigMap => data::check_config_map(&root, report),
         Kind::CronJob => workload::check_cron_job(object, report),
+        Kind::DaemonSet | Kind::ReplicaSet => workload::check_pod_set(object, report),
         Kind::Deployment => workload::check_deployment(&root, report),
         Kind::HorizontalPodAutoscaler => scale::check_autoscaler(&root, report),
         Kind::Ingress => network::check_ingress(&root, report),

@@ -17,7 +17,12 @@ mod ports;
 pub fn check(object: &Object, report: &mut Report) {
     let root = object.root();
     match object.kind.id {
-        Kind::CronJob | Kind::Deployment | Kind::Job | Kind::Pod => warn_host_name(object, report),
+        Kind::CronJob
+        | Kind::DaemonSet
+        | Kind::Deployment
+        | Kind::Job
+        | Kind::Pod
+        | Kind::ReplicaSet => warn_host_name(object, report),
         Kind::Ingress => network::check_ingress(&root, report),
         Kind::NetworkPolicy => network::check_network_policy(&root, report),
         Kind::PersistentVolumeClaim => warn_claim(&root, report),

@@ -5,6 +5,8 @@ mod autoscaler;
 mod claims;
 mod conditions;
 mod cron_job;
+mod daemon_set;
+pub(crate) mod definition;
 mod deployment;
 mod disruption_budget;
 mod garbage;
@@ -31,7 +33,7 @@ use serde_json::{Value, json};
 use crate::{
     api::{Call, CallContext, DeleteOptions, Propagation, Verb, format_time},
     json::{at, flag, int, items, put, text},
-    resource::{RESOURCES, resource_of_kind},
+    resource::{find_any, resource_of_kind},
     store::{ChangeRecord, Key, Store},
 };
 
@@ -190,11 +192,13 @@ impl Controllers {
                 autoscaler::reconcile(view, key, object, &mut self.memory)
             }
             Kind::PodDisruptionBudget => disruption_budget::reconcile(view, key, object),
-            Kind::Other if resource.kind == "Namespace" => namespace::reconcile(view, key, object),
-            Kind::Other if resource.kind == "ReplicaSet" => {
-                replica_set::reconcile(view, key, object, &self.memory)
+            Kind::Other if resource.is("Namespace") => namespace::reconcile(view, key, object),
+            Kind::ReplicaSet => replica_set::reconcile(view, key, object, &self.memory),
+            Kind::DaemonSet => daemon_set::reconcile(view, key, object),
+            Kind::Other if resource.is(schema::other_kinds::DEFINITION) => {
+                definition::reconcile(view, key, object)
             }
-            Kind::Other if resource.kind == "Event" => garbage::expire_event(view, key, object),
+            Kind::Other if resource.is("Event") => garbage::expire_event(view, key, object),
             Kind::ConfigMap
             | Kind::Ingress
             | Kind::NetworkPolicy
@@ -209,7 +213,9 @@ impl Controllers {
 
 /// Returns the key of an owner, unless its kind is not served.
 fn owner_key(reference: &Value, namespace: &str) -> Option<Key> {
-    let resource = RESOURCES.iter().find(|r| r.kind == reference["kind"])?;
+    let (group, _) = schema::kinds::split_api_version(text(reference, "apiVersion"));
+    let resource =
+        find_any(|r| r.kind == reference["kind"] && (r.group == group || !group.contains('.')))?;
     let namespace = if resource.namespaced { namespace } else { "" };
     Some(Key::new(resource, namespace, text(reference, "name")))
 }

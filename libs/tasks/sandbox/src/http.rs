@@ -117,7 +117,9 @@ async fn handle_request(
         .collect_bytes()
         .await
         .map_err(|e| Failure::bad_request(e.to_string()))?;
-    match route::parse_path(head.uri.path(), &accept)? {
+    match route::parse_path(head.uri.path(), &accept, &|| {
+        cluster.read_store(crate::resource::list_custom)
+    })? {
         Route::Fixed(document) => {
             require_method(&head.method, &Method::GET).map(|()| json_response(200, &document))
         }

@@ -6,6 +6,10 @@ use schema::{
 };
 use serde_json::{Value, json};
 
+mod added;
+
+pub(crate) use added::{define_resources, find_any, list_builtin, list_custom, list_stored};
+
 /// One resource of the API.
 #[derive(Debug)]
 pub(crate) struct Resource {
@@ -27,6 +31,10 @@ pub(crate) struct Resource {
     /// Dotted path of the pod template; empty for a pod itself.
     pub(crate) template: Option<&'static str>,
     pub(crate) archive: ArchiveMode,
+    /// True if a CustomResourceDefinition adds it.
+    pub(crate) is_custom: bool,
+    /// Position of a resource that is not in [`RESOURCES`], and has no schema.
+    added_index: Option<ResourceIndex>,
 }
 
 /// Where the store keeps the objects of a resource if it has an [`Archive`](crate::Archive).
@@ -41,8 +49,8 @@ pub(crate) enum ArchiveMode {
     Passive,
 }
 
-/// Position in [`RESOURCES`].
-pub(crate) type ResourceIndex = u8;
+/// Position in [`RESOURCES`], or among the resources that follow them.
+pub(crate) type ResourceIndex = u32;
 
 /// Returns a resource with the columns of the table of kinds.
 const fn accepted(id: Kind) -> Resource {
@@ -50,7 +58,9 @@ const fn accepted(id: Kind) -> Resource {
     let template = match id.pods() {
         PodMode::None => None,
         PodMode::Itself => Some(""),
-        PodMode::Replicas | PodMode::UntilComplete => Some("spec.template"),
+        PodMode::Replicas | PodMode::FixedReplicas | PodMode::PerNode | PodMode::UntilComplete => {
+            Some("spec.template")
+        }
         PodMode::Scheduled => Some("spec.jobTemplate.spec.template"),
     };
     Resource {
@@ -67,6 +77,8 @@ const fn accepted(id: Kind) -> Resource {
         generation: template.is_some(),
         template,
         archive: ArchiveMode::Never,
+        is_custom: false,
+        added_index: None,
     }
 }
 
@@ -82,9 +94,9 @@ const fn other(group: &'static str, kind: &'static str, plural: &'static str) ->
 }
 
 /// Number of resources that a task cannot contain.
-const OTHER_COUNT: usize = 6;
+const OTHER_COUNT: usize = 5;
 
-/// All resources that are served. The length makes the compiler ask for the row of a new kind.
+/// All resources that have a schema. The length makes the compiler ask for the row of a new kind.
 pub(crate) static RESOURCES: [Resource; KIND_COUNT + OTHER_COUNT] = [
     Resource {
         short: &["ns"],
@@ -133,11 +145,15 @@ pub(crate) static RESOURCES: [Resource; KIND_COUNT + OTHER_COUNT] = [
     Resource {
         short: &["rs"],
         status: Some(|| json!({"replicas": 0})),
-        scale: true,
-        generation: true,
-        template: Some("spec.template"),
         archive: ArchiveMode::Active,
-        ..other("apps", "ReplicaSet", "replicasets")
+        ..accepted(Kind::ReplicaSet)
+    },
+    Resource {
+        short: &["ds"],
+        status: Some(
+            || json!({"currentNumberScheduled": 0, "desiredNumberScheduled": 0, "numberMisscheduled": 0, "numberReady": 0}),
+        ),
+        ..accepted(Kind::DaemonSet)
     },
     Resource {
         short: &["sts"],
@@ -211,22 +227,26 @@ fn balancer_status() -> Value {
     json!({"loadBalancer": {}})
 }
 
-/// Finds a resource by group (empty for the core group), version and plural.
-pub(crate) fn find_resource(group: &str, version: &str, plural: &str) -> Option<&'static Resource> {
-    RESOURCES
-        .iter()
-        .find(|r| r.group == group && r.version == version && r.plural == plural)
+/// Returns the resource of a kind of Kubernetes; their names are unique.
+pub(crate) fn resource_of_kind(kind: &str) -> &'static Resource {
+    find_any(|r| r.is(kind)).expect("controllers name kinds of the table")
 }
 
-/// Returns the resource of a kind; kinds are unique in the table.
-pub(crate) fn resource_of_kind(kind: &str) -> &'static Resource {
-    RESOURCES
-        .iter()
-        .find(|r| r.kind == kind)
-        .expect("controllers name kinds of the table")
+/// Returns the resource at a position.
+pub(crate) fn resource_at(index: ResourceIndex) -> &'static Resource {
+    let listed = usize::try_from(index)
+        .ok()
+        .and_then(|index| RESOURCES.get(index));
+    listed
+        .or_else(|| find_any(|r| r.added_index == Some(index)))
+        .expect("positions come from resources")
 }
 
 impl Resource {
+    /// Returns true for this kind of Kubernetes, and false for a custom resource of the same name.
+    pub(crate) fn is(&self, kind: &str) -> bool {
+        self.kind == kind && !self.is_custom
+    }
     /// Returns `apps/v1`, or `v1` for the core group.
     pub(crate) fn api_version(&self) -> String {
         if self.group.is_empty() {
@@ -238,6 +258,11 @@ impl Resource {
 
     /// Returns the start of the keys of all objects, for example `apps/v1/deployments/`.
     pub(crate) fn key_prefix(&self) -> String {
+        if self.is_custom {
+            // All versions have the same objects.
+            return format!("{}/{}/{}/", self.group, self.kind, self.plural);
+        }
+
         format!("{}/{}/", self.api_version(), self.plural)
     }
 
@@ -261,16 +286,24 @@ impl Resource {
 
     /// Returns the kind's type from the schema.
     pub(crate) fn schema(&self) -> &'static TypeSchema {
+        if self.added_index.is_some() {
+            return &added::OPEN_SCHEMA;
+        }
+
         schema::schema_of_kind(self.group, self.version, self.kind)
             .expect("every served kind is a root of extract.py")
     }
 
     /// Returns the position in the table.
     pub(crate) fn index(&self) -> ResourceIndex {
+        if let Some(index) = self.added_index {
+            return index;
+        }
+
         let position = RESOURCES
             .iter()
             .position(|r| r.kind == self.kind)
             .expect("the resource is in the table");
-        u8::try_from(position).expect("the table is short")
+        ResourceIndex::try_from(position).expect("the table is short")
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     archive::{Archive, TO_RECONCILE, expect_read, is_archived, parse_object},
     controllers::Controllers,
     json::text,
-    resource::RESOURCES,
+    resource::{self, Resource},
     store::{Key, Store},
 };
 
@@ -21,13 +21,20 @@ pub(crate) fn restore_objects(
     controllers: &mut Controllers,
     objects: &[Box<RawValue>],
 ) {
-    for object in objects.iter().filter_map(|json| parse_object(json.get())) {
+    let mut objects: Vec<_> = objects
+        .iter()
+        .filter_map(|json| parse_object(json.get()))
+        .collect();
+    objects.sort_by_key(|object| !schema::other_kinds::is_definition(object));
+
+    for object in objects {
+        if schema::other_kinds::is_definition(&object) {
+            resource::define_resources(&object);
+        }
         let kind = text(&object, "kind");
         let version = text(&object, "apiVersion");
         // Skips objects of kinds that are not served any more.
-        if let Some(resource) = RESOURCES
-            .iter()
-            .find(|r| r.kind == kind && r.api_version() == version)
+        if let Some(resource) = resource::find_any(|r| r.kind == kind && r.api_version() == version)
         {
             let key = Key::of_object(resource, &object);
             store.restore(&key, &Arc::new(object));
@@ -43,18 +50,35 @@ pub(crate) fn restore_archived(
     controllers: &mut Controllers,
     archive: &dyn Archive,
 ) {
-    for resource in RESOURCES.iter().filter(|resource| !is_archived(resource)) {
-        for (key, json) in expect_read(archive.list_objects(&resource.key_prefix())) {
-            let (Some(key), Some(object)) = (Key::from_text(&key), parse_object(&json)) else {
-                continue;
-            };
-            store.restore(&key, &Arc::new(object));
-            controllers.enqueue(&key);
-        }
+    for resource in resource::list_builtin()
+        .into_iter()
+        .filter(|resource| !is_archived(resource))
+    {
+        restore_resource(store, controllers, archive, resource);
+    }
+    for resource in resource::list_stored(store)
+        .into_iter()
+        .filter(|resource| resource.is_custom)
+    {
+        restore_resource(store, controllers, archive, resource);
     }
     let archived = expect_read(archive.find_keys(TO_RECONCILE..=TO_RECONCILE));
     archived
         .iter()
         .filter_map(|key| Key::from_text(key))
         .for_each(|key| controllers.enqueue(&key));
+}
+
+fn restore_resource(
+    store: &mut Store,
+    controllers: &mut Controllers,
+    archive: &dyn Archive,
+    resource: &Resource,
+) {
+    for (key, json) in expect_read(archive.list_objects(&resource.key_prefix())) {
+        if let (Some(key), Some(object)) = (Key::from_text(&key), parse_object(&json)) {
+            store.restore(&key, &Arc::new(object));
+            controllers.enqueue(&key);
+        }
+    }
 }

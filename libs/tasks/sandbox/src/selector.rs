@@ -91,7 +91,7 @@ impl Selection {
 /// Returns the fields by which objects of a kind can be selected, besides their name and namespace.
 fn selectable_fields(resource: &Resource) -> &'static [&'static str] {
     match resource.id {
-        Kind::Other if resource.kind == "Event" => &[
+        Kind::Other if resource.is("Event") => &[
             "involvedObject.apiVersion",
             "involvedObject.fieldPath",
             "involvedObject.kind",
@@ -105,7 +105,7 @@ fn selectable_fields(resource: &Resource) -> &'static [&'static str] {
             "type",
         ],
         Kind::Job => &["status.successful"],
-        Kind::Other if resource.kind == "Namespace" => &["status.phase"],
+        Kind::Other if resource.is("Namespace") => &["status.phase"],
         Kind::Pod => &[
             "spec.hostNetwork",
             "spec.nodeName",

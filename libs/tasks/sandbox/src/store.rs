@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::{
     archive::{self, Archive},
     json::text,
-    resource::{RESOURCES, Resource, ResourceIndex},
+    resource::{self, Resource, ResourceIndex},
 };
 use indexes::Indexes;
 use object_map::ObjectMap;
@@ -89,7 +89,7 @@ impl Key {
     }
 
     pub(crate) fn resource(&self) -> &'static Resource {
-        &RESOURCES[usize::from(self.resource)]
+        resource::resource_at(self.resource)
     }
 
     /// Returns a unique text, for example `apps/v1/deployments/default/worker`.
@@ -107,9 +107,10 @@ impl Key {
         let (rest, name) = text.rsplit_once('/')?;
         let (rest, namespace) = rest.rsplit_once('/')?;
         let (api_version, plural) = rest.rsplit_once('/')?;
-        let resource = RESOURCES
-            .iter()
-            .find(|r| r.plural == plural && r.api_version() == api_version)?;
+        let prefix = format!("{api_version}/{plural}/");
+        let resource = resource::find_any(|r| {
+            r.plural == plural && r.namespaced != namespace.is_empty() && r.key_prefix() == prefix
+        })?;
         Some(Self::new(resource, namespace, name))
     }
 }
@@ -230,8 +231,8 @@ impl Store {
 
     /// Returns all objects.
     pub(crate) fn iter_objects(&self) -> impl Iterator<Item = (&Key, &Arc<Value>)> {
-        RESOURCES
-            .iter()
+        resource::list_stored(self)
+            .into_iter()
             .flat_map(|resource| self.list(resource, ""))
     }
 

@@ -11,8 +11,6 @@
 //!
 //! Tests of `schema` and `manifests` fail until steps 2 and 3 are done.
 
-use std::sync::{Mutex, PoisonError};
-
 use crate::TypeSchema;
 
 /// Defines [`Kind`] and [`ALLOWED_KINDS`] from the same rows.
@@ -39,7 +37,7 @@ macro_rules! define_kinds {
                 plural: $plural,
                 tier: $tier,
                 template: PodMode::$pods.template(),
-                is_extra: false,
+                is_extra: false, is_custom: false, is_namespaced: true,
                 id: Kind::$kind,
                 pods: PodMode::$pods,
                 provides: Provides::$provides,
@@ -63,6 +61,8 @@ define_kinds! {
     Deployment, APPS, "deployments", 3, Replicas, Nothing, NameRule::Subdomain;
     // The names of its pods begin with its own, and are host names.
     StatefulSet, APPS, "statefulsets", 3, Replicas, Nothing, NameRule::Label;
+    DaemonSet, APPS, "daemonsets", 3, PerNode, Nothing, NameRule::Subdomain;
+    ReplicaSet, APPS, "replicasets", 3, FixedReplicas, Nothing, NameRule::Subdomain;
     Pod, CORE, "pods", 3, Itself, Nothing, NameRule::Subdomain;
     // Its name becomes the value of the pods' label `job-name`.
     Job, BATCH, "jobs", 4, UntilComplete, Nothing, NameRule::ShortSubdomain(63);
@@ -90,11 +90,15 @@ pub struct AllowedKind {
     pub template: Option<&'static [&'static str]>,
     /// True if only some tenants may use the kind. Only the cluster knows its schema and its pod templates.
     pub is_extra: bool,
+    /// True for an extra kind that Marea does not know. Its controller may create anything.
+    pub is_custom: bool,
+    /// False if its objects belong to the whole cluster.
+    pub is_namespaced: bool,
     /// The name in `kind`, as a type.
     pub id: Kind,
-    pods: PodMode,
-    provides: Provides,
-    names: NameRule,
+    pub(crate) pods: PodMode,
+    pub(crate) provides: Provides,
+    pub(crate) names: NameRule,
 }
 
 /// How the objects of a kind run pods.
@@ -106,6 +110,10 @@ pub enum PodMode {
     Itself,
     /// They keep `spec.replicas` pods running.
     Replicas,
+    /// They keep `spec.replicas` pods running, and replace none when the template changes.
+    FixedReplicas,
+    /// They keep one pod running on each node.
+    PerNode,
     /// They run pods until enough have succeeded.
     UntilComplete,
     /// They start Jobs later.
@@ -114,7 +122,7 @@ pub enum PodMode {
 
 /// What the objects of a kind give to pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Provides {
+pub(crate) enum Provides {
     Nothing,
     /// Files or variables. The pod names the object.
     Data,
@@ -154,7 +162,7 @@ pub const TIER_COUNT: u8 = 6;
 pub const KIND_COUNT: usize = Kind::Other as usize;
 
 /// Columns of extra kinds.
-const EXTRA_KIND: AllowedKind = AllowedKind {
+pub(crate) const EXTRA_KIND: AllowedKind = AllowedKind {
     group: "",
     version: "",
     kind: "",
@@ -163,6 +171,8 @@ const EXTRA_KIND: AllowedKind = AllowedKind {
     tier: 4,
     template: None,
     is_extra: true,
+    is_custom: true,
+    is_namespaced: true,
     id: Kind::Other,
     pods: PodMode::None,
     provides: Provides::Nothing,
@@ -176,42 +186,18 @@ pub fn find_allowed_kind(api_version: &str, kind: &str) -> Option<&'static Allow
         .find(|k| k.kind == kind && k.api_version() == api_version)
 }
 
-/// Returns the kind with this definition, which an administrator allowed in addition to [`ALLOWED_KINDS`]. Each
-/// definition is stored once and never freed. There are few, because tasks cannot define any.
-pub fn intern_extra_kind(api_version: &str, kind: &str, plural: &str) -> &'static AllowedKind {
-    static EXTRA_KINDS: Mutex<Vec<&'static AllowedKind>> = Mutex::new(vec![]);
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let mut known = EXTRA_KINDS.lock().unwrap_or_else(PoisonError::into_inner);
-    let is_same =
-        |k: &&AllowedKind| (k.group, k.version, k.kind, k.plural) == (group, version, kind, plural);
-    if let Some(found) = known.iter().copied().find(is_same) {
-        return found;
-    }
-    let keep = |text: &str| -> &'static str { Box::leak(Box::<str>::from(text)) };
-    let group = keep(group);
-    let version = keep(version);
-    let kind = keep(kind);
-    let plural = keep(plural);
-    let new = AllowedKind {
-        group,
-        version,
-        kind,
-        plural,
-        id: Kind::named(kind),
-        ..EXTRA_KIND
-    };
-    let new: &'static AllowedKind = Box::leak(Box::new(new));
-    known.push(new);
-    new
+/// Splits an `apiVersion` into its group, which is empty for the core group, and its version.
+pub fn split_api_version(api_version: &str) -> (&str, &str) {
+    api_version.split_once('/').unwrap_or(("", api_version))
 }
 
 impl Kind {
-    /// Returns the kind with this name. The API group does not count, because a tenant cannot have two kinds with the
-    /// same name.
-    pub fn named(name: &str) -> Self {
+    /// Returns the kind of an object. A custom resource is [`Kind::Other`] even if it has the name of an allowed kind.
+    pub fn of(api_version: &str, name: &str) -> Self {
+        let (group, _) = split_api_version(api_version);
         ALLOWED_KINDS
             .iter()
-            .find(|known| known.kind == name)
+            .find(|known| known.kind == name && (known.group == group || !group.contains('.')))
             .map_or(Self::Other, |known| known.id)
     }
 
@@ -226,10 +212,19 @@ impl Kind {
 
     /// Returns true if the health of an object can change after the API server has accepted it.
     pub const fn is_active(self) -> bool {
-        use Kind::{Deployment, Job, Other, PersistentVolumeClaim, Pod, StatefulSet};
+        use Kind::{
+            DaemonSet, Deployment, Job, Other, PersistentVolumeClaim, Pod, ReplicaSet, StatefulSet,
+        };
         matches!(
             self,
-            Deployment | StatefulSet | Pod | Job | PersistentVolumeClaim | Other
+            Deployment
+                | StatefulSet
+                | DaemonSet
+                | ReplicaSet
+                | Pod
+                | Job
+                | PersistentVolumeClaim
+                | Other
         )
     }
 
@@ -246,16 +241,24 @@ impl Kind {
     /// Returns true if objects of the kind have `spec.replicas`.
     pub const fn is_scalable(self) -> bool {
         match self.pods() {
-            PodMode::Replicas => true,
-            PodMode::None | PodMode::Itself | PodMode::UntilComplete | PodMode::Scheduled => false,
+            PodMode::Replicas | PodMode::FixedReplicas => true,
+            PodMode::None
+            | PodMode::Itself
+            | PodMode::PerNode
+            | PodMode::UntilComplete
+            | PodMode::Scheduled => false,
         }
     }
 
     /// Returns true if a change of the pod template replaces the pods.
     pub fn has_rollouts(self) -> bool {
         match self.pods() {
-            PodMode::Replicas => true,
-            PodMode::None | PodMode::Itself | PodMode::UntilComplete | PodMode::Scheduled => false,
+            PodMode::Replicas | PodMode::PerNode => true,
+            PodMode::None
+            | PodMode::Itself
+            | PodMode::FixedReplicas
+            | PodMode::UntilComplete
+            | PodMode::Scheduled => false,
         }
     }
 
@@ -263,7 +266,11 @@ impl Kind {
     pub fn can_complete(self) -> bool {
         match self.pods() {
             PodMode::Itself | PodMode::UntilComplete => true,
-            PodMode::None | PodMode::Replicas | PodMode::Scheduled => false,
+            PodMode::None
+            | PodMode::Replicas
+            | PodMode::FixedReplicas
+            | PodMode::PerNode
+            | PodMode::Scheduled => false,
         }
     }
 
@@ -289,7 +296,9 @@ impl PodMode {
         let path: &'static [&'static str] = match self {
             Self::None => return None,
             Self::Itself => &[],
-            Self::Replicas | Self::UntilComplete => &["spec", "template"],
+            Self::Replicas | Self::FixedReplicas | Self::PerNode | Self::UntilComplete => {
+                &["spec", "template"]
+            }
             Self::Scheduled => &["spec", "jobTemplate", "spec", "template"],
         };
         Some(path)
@@ -317,6 +326,26 @@ impl AllowedKind {
 
     /// Returns true if objects of the kind may create pods.
     pub fn may_have_pods(&self) -> bool {
-        self.template.is_some() || self.is_extra
+        self.template.is_some() || self.is_custom
+    }
+
+    /// Returns true for this kind of Kubernetes, and false for a custom resource of the same name.
+    pub fn is(&self, kind: &str) -> bool {
+        !self.is_custom && self.kind == kind
+    }
+
+    /// Returns true if objects of the kind only give permissions, in a namespace or in the whole cluster.
+    pub fn gives_permissions(&self) -> bool {
+        self.id.gives_permissions() || self.is("ClusterRole") || self.is("ClusterRoleBinding")
+    }
+
+    /// Returns true if deleting an object of the kind also deletes other objects: a Namespace, or a definition.
+    pub fn contains_objects(&self) -> bool {
+        self.is("Namespace") || self.is(crate::other_kinds::DEFINITION)
+    }
+
+    /// Returns true if objects of the kind hold data: volumes and their claims.
+    pub fn is_volume(&self) -> bool {
+        self.id == Kind::PersistentVolumeClaim || self.is("PersistentVolume")
     }
 }

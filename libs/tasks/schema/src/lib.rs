@@ -14,6 +14,7 @@ pub mod autoscalers;
 pub mod cron;
 pub mod image;
 pub mod kinds;
+pub mod other_kinds;
 pub mod quantity;
 #[cfg(test)]
 mod tests;
@@ -34,6 +35,9 @@ pub struct TypeSchema {
     /// True if a server-side apply treats an object of this type as one value, owned and replaced as a whole.
     #[serde(default)]
     pub atomic: bool,
+    /// True if objects may have any further fields.
+    #[serde(default)]
+    pub is_open: bool,
     /// Group, version and kind, if the type is a kind of its own.
     pub kind: Option<GroupVersionKind>,
     /// Mutually exclusive fields.

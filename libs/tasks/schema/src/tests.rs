@@ -59,15 +59,26 @@ fn every_allowed_kind_has_a_schema_and_a_tier() {
             kinds::find_allowed_kind(&kind.api_version(), kind.kind),
             Some(kind)
         );
-        assert_eq!(kinds::Kind::named(kind.kind).definition(), kind);
+        assert_eq!(
+            kinds::Kind::of(&kind.api_version(), kind.kind).definition(),
+            kind
+        );
     }
-    assert_eq!(kinds::find_allowed_kind("apps/v1", "DaemonSet"), None);
+    assert_eq!(
+        kinds::find_allowed_kind("apps/v1", "ControllerRevision"),
+        None
+    );
 }
 
 #[test]
 fn an_extra_kind_is_stored_once() {
     let kind = |version: &str| {
-        kinds::intern_extra_kind(&format!("jobset.x-k8s.io/{version}"), "JobSet", "jobsets")
+        crate::other_kinds::intern_extra_kind(
+            &format!("jobset.x-k8s.io/{version}"),
+            "JobSet",
+            "jobsets",
+            true,
+        )
     };
     assert!(std::ptr::eq(kind("v1alpha2"), kind("v1alpha2")));
     assert_ne!(kind("v1alpha2"), kind("v1beta1"));
@@ -111,7 +122,7 @@ fn a_kind_is_scalable_or_has_pods_exactly_if_its_schema_says_so() {
 
 #[test]
 fn an_extra_kind_never_gets_the_row_of_a_kind_with_the_same_name() {
-    let job = kinds::intern_extra_kind("batch.example.org/v1", "Job", "jobs");
+    let job = crate::other_kinds::intern_extra_kind("batch.example.org/v1", "Job", "jobs", true);
     assert_eq!(
         (job.group, job.is_extra, job.template),
         ("batch.example.org", true, None)
@@ -122,7 +133,7 @@ fn an_extra_kind_never_gets_the_row_of_a_kind_with_the_same_name() {
         None
     );
     assert_eq!(
-        kinds::intern_extra_kind("example.org/v1", "Widget", "widgets").id,
+        crate::other_kinds::intern_extra_kind("example.org/v1", "Widget", "widgets", true).id,
         kinds::Kind::Other
     );
 }

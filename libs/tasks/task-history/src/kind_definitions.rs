@@ -11,4 +11,6 @@ pub struct KindDefinitions {
     pub kinds: Vec<ExtraKind>,
     /// Reasons why the tenant cannot have these kinds.
     pub problems: Vec<Problem>,
+    /// Namespace in which cluster-applier runs, if it runs in the cluster.
+    pub marea_namespace: Option<String>,
 }

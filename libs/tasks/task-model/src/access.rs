@@ -50,6 +50,8 @@ pub enum Capability {
     PriorityClassName,
     SchedulerName,
     ControlPlaneTolerations,
+    /// DaemonSets, which run a pod on every node.
+    DaemonSet,
 }
 
 /// Resource requests for containers that declare neither requests nor limits.
@@ -122,7 +124,21 @@ pub struct Tenant {
     /// enforce its Pod Security Standard.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub extra_kinds: Vec<ExtraKind>,
+    /// Makes the tenant the cluster's administrator. Its tasks may contain every kind, in every namespace except
+    /// Marea's own, and neither `policy` nor `allow` limits them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cluster_wide: bool,
+    /// With `cluster_wide`: the namespace in which Marea runs, if that has no usual name. The server sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub marea_namespace: Option<String>,
 }
+
+/// User as which cluster-applier acts for tenants with [`Tenant::cluster_wide`]. It is no ServiceAccount, so that no pod
+/// can get its token.
+pub const CLUSTER_WIDE_USER: &str = "marea:cluster-wide";
+
+/// Usual namespaces of Marea's services and stores.
+const MAREA_NAMESPACES: [&str; 2] = ["marea", "marea-stores"];
 
 fn default_max_replicas() -> u32 {
     50
@@ -163,6 +179,8 @@ impl Tenant {
             max_storage_bytes: default_max_storage_bytes(),
             monthly_budget: None,
             extra_kinds: vec![],
+            cluster_wide: false,
+            marea_namespace: None,
         }
     }
 
@@ -180,6 +198,16 @@ impl Tenant {
     }
 
     /// Returns true if the tenant may write to the namespace.
+    pub fn may_use_namespace(&self, namespace: &str) -> bool {
+        if self.cluster_wide {
+            !MAREA_NAMESPACES.contains(&namespace)
+                && self.marea_namespace.as_deref() != Some(namespace)
+        } else {
+            self.owns_namespace(namespace)
+        }
+    }
+
+    /// Returns true if the namespace is one of the tenant's own.
     pub fn owns_namespace(&self, namespace: &str) -> bool {
         let own = self.namespaces.iter().any(|n| n == namespace);
         own || (self.every_namespace && !namespace.starts_with("kube-"))

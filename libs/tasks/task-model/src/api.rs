@@ -5,6 +5,7 @@
 //! not know.
 
 mod admin;
+mod applications;
 mod explanation;
 mod follow;
 mod history;
@@ -23,6 +24,10 @@ use serde::{Deserialize, Serialize};
 pub use admin::{
     AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState, QuotaUse, TenantUse,
     TokenRequest,
+};
+pub use applications::{
+    ApplicationReport, ApplicationState, ApplicationStatus, ApplicationsReport, CommitApproval,
+    MAX_REPORTED_APPLICATIONS,
 };
 pub use explanation::{Explanation, ObjectPods, PodStatus};
 pub use follow::{FollowReport, FollowStatus, FollowedTask};

@@ -22,6 +22,9 @@ pub struct ResourceName(String);
 )]
 pub struct InvalidResourceName(String);
 
+/// Code of the problem about a kind for which the tenant's account lacks the cluster's permission.
+pub const KIND_NOT_GRANTED: &str = "kind_not_granted";
+
 /// Maximum length of a DNS name, which a resource name is.
 const MAX_NAME_BYTES: usize = 253;
 
@@ -92,6 +95,9 @@ pub struct ExtraKind {
     /// Each `apiVersion` that the cluster serves, the preferred one first. Requests may omit them, too.
     #[serde(default)]
     pub api_versions: Vec<String>,
+    /// True if its objects belong to the whole cluster. Only a tenant with `cluster_wide` can use such a kind.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cluster_scoped: bool,
 }
 
 impl ExtraKind {
@@ -108,6 +114,7 @@ impl From<ResourceName> for ExtraKind {
             name,
             kind: String::new(),
             api_versions: vec![],
+            cluster_scoped: false,
         }
     }
 }

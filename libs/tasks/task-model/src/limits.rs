@@ -5,12 +5,12 @@ mod tests;
 
 pub use document::problem::{MAX_PROBLEM_MESSAGE_BYTES, MAX_REPORTED_PROBLEMS};
 
-/// Size of a request body. Even a task with many files stays far below it.
-pub const MAX_BODY_BYTES: usize = 8 << 20;
-/// Size of one file, which may contain several objects. etcd limits each object to 1.5 MiB.
-pub const MAX_FILE_BYTES: usize = 3 << 20;
+/// Size of a request body: more than twice the 5.9 MB of Kyverno's chart, the largest public one that was measured.
+pub const MAX_BODY_BYTES: usize = 12 << 20;
+/// Size of one file. Projects publish all their objects in one.
+pub const MAX_FILE_BYTES: usize = MAX_BODY_BYTES;
 /// Files per task.
-pub const MAX_FILES: usize = 200;
+pub const MAX_FILES: usize = 300;
 /// Length of a file name.
 pub const MAX_FILE_NAME_BYTES: usize = 255;
 /// YAML documents per task.

@@ -19,6 +19,9 @@ pub struct Provenance {
     /// True if the files differed from that commit.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub uncommitted: bool,
+    /// Charts that were downloaded, each with its exact version, its digest and its repository.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub chart: String,
     /// Author of the commit.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub author: String,

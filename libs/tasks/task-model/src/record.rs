@@ -57,6 +57,13 @@ pub struct Options {
     pub namespace: String,
     /// Allows pruning or a deletion to delete PersistentVolumeClaims, and the generated Secrets that go with them.
     pub prune_volumes: bool,
+    /// Allows pruning or a deletion to delete CustomResourceDefinitions and Namespaces.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub prune_cluster_wide: bool,
+    /// For a tenant that may use every kind: the custom kinds of the files, as the cluster served them when entrypoint
+    /// accepted the command. yaml-manager cannot ask a cluster.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub served_kinds: Vec<ExtraKind>,
     /// True if objects that have left the files stay the task's. A command without new files and without a value gets
     /// that of the command before it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -111,6 +118,8 @@ impl Default for Options {
             target: String::new(),
             namespace: String::new(),
             prune_volumes: false,
+            prune_cluster_wide: false,
+            served_kinds: vec![],
             no_prune: None,
             confirm_prune: false,
             rotate_credentials: false,
@@ -310,9 +319,12 @@ pub struct Rendered {
     /// ServiceAccount of the tenant to impersonate for writes, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run_as: Option<String>,
-    /// Allows missing namespaces that the tenant owns to be created (`marea up` only).
+    /// Allows missing namespaces to be created.
     #[serde(default)]
     pub make_namespaces: bool,
+    /// True if the tenant was the cluster's administrator.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cluster_wide: bool,
     /// Servers that the task asks for.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub needs: BTreeSet<TaskServer>,

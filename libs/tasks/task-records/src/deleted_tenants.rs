@@ -138,6 +138,7 @@ impl Records {
             keys::SECRETS,
             keys::TASK_KEYS,
             keys::FOLLOWS,
+            keys::APPLICATIONS,
             keys::ANNOUNCED_TASKS,
         ];
         for prefix in of_tasks

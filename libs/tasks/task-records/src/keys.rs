@@ -27,6 +27,8 @@ pub(crate) const ALL_SEALED: &str = "_upgrades/sealed";
 pub(crate) const STORAGE_TENANT: &str = "_storage-tenant";
 pub(crate) const EXPIRIES: &str = "_expiries/";
 pub(crate) const FOLLOWS: &str = "_follows/";
+/// Followed by `<tenant>/followers/<hash>` or `<tenant>/approvals/<task name>`.
+pub(crate) const APPLICATIONS: &str = "_applications/";
 pub(crate) const RECEIVERS: &str = "_notify/receivers/";
 pub(crate) const RECEIVER_SECRETS: &str = "_notify/secrets/";
 pub(crate) const DELIVERY_ATTEMPTS: &str = "_notify/attempts/";

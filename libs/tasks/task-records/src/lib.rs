@@ -23,6 +23,7 @@
 //! that has Secrets in plain text is replaced once, by its encrypted form.
 
 mod access;
+mod applications;
 mod audit_log;
 mod changes;
 mod claims;

@@ -29,20 +29,16 @@ pub(super) async fn look_up_kinds(
     State(api): Shared,
     http::Json(tenant): http::Json<Tenant>,
 ) -> Result<Json<KindDefinitions>, HttpError> {
-    match api
-        .clusters
-        .default_engine()
-        .look_up_extra_kinds(&tenant, RETRY_TIME)
-        .await
-    {
-        Ok(kinds) => Ok(Json(KindDefinitions {
-            kinds,
-            problems: vec![],
-        })),
-        Err(StepError::Failed(problems)) => Ok(Json(KindDefinitions {
-            kinds: vec![],
-            problems,
-        })),
-        Err(error) => Err(convert_error(error)),
-    }
+    let engine = api.clusters.default_engine();
+    let (kinds, problems) = match engine.look_up_extra_kinds(&tenant, RETRY_TIME).await {
+        Ok(kinds) => (kinds, vec![]),
+        Err(StepError::Failed(problems)) => (vec![], problems),
+        Err(error) => return Err(convert_error(error)),
+    };
+
+    Ok(Json(KindDefinitions {
+        kinds,
+        problems,
+        marea_namespace: engine.find_own_namespace(),
+    }))
 }

@@ -23,6 +23,17 @@ pub(super) async fn read_capabilities(
         .map_err(convert_error)
 }
 
+pub(super) async fn list_served_kinds(
+    State(api): Shared,
+    http::Json(chart): http::Json<ChartContext>,
+) -> Result<Json<Vec<task_model::ExtraKind>>, HttpError> {
+    find_engine(&api, &chart)?
+        .list_served_kinds(RETRY_TIME)
+        .await
+        .map(Json)
+        .map_err(convert_error)
+}
+
 pub(super) async fn look_up(
     State(api): Shared,
     http::Json(InternalLookup {

@@ -301,7 +301,17 @@ impl InternalApi {
                 let earlier = history
                     .read_placed_below(Revision::MAX, &request.options)
                     .await?;
+                let mut served_kinds = vec![];
+                if request.tenant.cluster_wide
+                    && let Some(engine) = self.clusters.get_engine(&request.options.target)
+                {
+                    served_kinds = engine
+                        .list_served_kinds(super::RETRY_TIME)
+                        .await
+                        .map_err(convert_error)?;
+                }
                 let placement = Placement {
+                    served_kinds,
                     namespace: request.options.namespace.clone(),
                     earlier,
                 };

@@ -24,6 +24,7 @@ pub struct DeletionForm {
 impl From<DeletionForm> for DeletionOptions {
     fn from(form: DeletionForm) -> Self {
         Self {
+            prune_cluster_wide: false,
             prune_volumes: form.prune_volumes,
             if_match: form.revision,
             keep_objects: false,
@@ -80,6 +81,24 @@ pub async fn approve_canary(
 ) -> Result<Redirect, PageError> {
     let accepted = reader.client.approve_canary(&id, asked.revision).await?;
     Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
+}
+
+/// Fields of the form that releases a commit.
+#[derive(Debug, Deserialize)]
+pub struct CommitForm {
+    name: String,
+    commit: String,
+}
+
+pub async fn approve_commit(
+    reader: PageReader,
+    Form(asked): Form<CommitForm>,
+) -> Result<Redirect, PageError> {
+    reader
+        .client
+        .approve_commit(&asked.name, &asked.commit)
+        .await?;
+    Ok(Redirect::to("/tasks#applications"))
 }
 
 #[derive(Debug, Deserialize)]

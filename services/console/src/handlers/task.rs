@@ -60,6 +60,20 @@ pub(super) async fn read_details(
     let pods = pods.unwrap_or(known.pods);
     let topology = topology.unwrap_or(known.topology);
     let follows = follows.ok().and_then(Result::ok).unwrap_or(known.follows);
+    let mut application = None;
+    if follows.as_ref().is_some_and(|follows| {
+        !follows.report.apps.is_empty() && !follows.report.problem.is_empty()
+    }) {
+        let listed = timeout(DETAILS_TIMEOUT, client.list_applications())
+            .await
+            .ok()
+            .and_then(Result::ok);
+        application = listed.into_iter().flatten().find(|status| {
+            status.report.name == task.name.as_str()
+                && status.report.state == task_model::api::ApplicationState::Behind
+        });
+    }
+
     let result = if run.is_some() {
         None
     } else {
@@ -74,6 +88,7 @@ pub(super) async fn read_details(
         is_simulated: client.is_simulated(),
         history,
         follows,
+        application,
     }
 }
 

@@ -50,6 +50,7 @@ async fn read_tasks(reader: &PageReader, asked: ListQuery) -> Result<TaskList, P
         .await?;
     Ok(TaskList {
         tasks: page.tasks,
+        applications: vec![],
         next: page.next,
         state,
         name,
@@ -61,7 +62,18 @@ pub async fn show_page(
     reader: PageReader,
     Query(asked): Query<ListQuery>,
 ) -> Result<Html, PageError> {
-    let list = read_tasks(&reader, asked).await?;
+    let mut list = read_tasks(&reader, asked).await?;
+    if list.state.is_none() && list.cursor.is_none() {
+        // The tasks are shown even while `entrypoint` does not answer.
+        let reading = tokio::time::timeout(
+            std::time::Duration::from_secs(2),
+            reader.client.list_applications(),
+        );
+        list.applications = reading.await.ok().and_then(Result::ok).unwrap_or_default();
+        list.applications
+            .retain(|status| status.report.name.contains(&list.name));
+    }
+
     Ok(page::task_list(&list, Timestamp::now(), reader.signed_in()))
 }
 

@@ -91,7 +91,7 @@ fn list_unready_workloads(task: &TaskStatus) -> Vec<(&ObjectStatus, ReplicaCount
     let workloads = task
         .objects
         .iter()
-        .filter(|status| Kind::named(&status.object.kind).has_rollouts());
+        .filter(|status| Kind::of(&status.object.api_version, &status.object.kind).has_rollouts());
     let unready = workloads.filter(|status| status.health != Health::Healthy);
 
     unready

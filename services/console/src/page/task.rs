@@ -49,6 +49,8 @@ pub struct TaskDetails {
     pub history: Vec<HistoryEntry>,
     /// Last check of the repository that the task follows.
     pub follows: Option<FollowStatus>,
+    /// The task's Application, while it is behind.
+    pub application: Option<task_model::api::ApplicationStatus>,
 }
 
 /// Renders the page of one task.
@@ -157,7 +159,7 @@ pub fn task_live(
         // A run shows its own reasons for waiting or failing.
         @if details.run.is_none() { (render_reason(task, &details.pods)) }
         @if let Some(run) = &details.run { (run_live(run)) h2 #task { "Task" } }
-        (render_details(task, details.follows.as_ref(), now))
+        (render_details(task, details, now))
         @if details.run.is_none() { (render_rollout(task, &details.topology)) }
         @if let Some(result) = &details.result { (render_result(task, result)) }
         @if let Some(revision) = noted { (render_revision_problems(revision)) }
@@ -188,7 +190,8 @@ fn render_kept(task: &TaskStatus) -> Html {
     }
 }
 
-fn render_details(task: &TaskStatus, follows: Option<&FollowStatus>, now: Timestamp) -> Html {
+fn render_details(task: &TaskStatus, details: &TaskDetails, now: Timestamp) -> Html {
+    let follows = details.follows.as_ref();
     html! {
         dl.facts {
             div { dt { "State" } dd { (render_task_state(task.state)) } }
@@ -216,7 +219,11 @@ fn render_details(task: &TaskStatus, follows: Option<&FollowStatus>, now: Timest
                 div.wide { dt { "Repository checked" } dd { time datetime=(follows.checked) { (format_exact(follows.checked)) } } }
             }
         }
-        @if let Some(follows) = follows { (render_follow_problems(follows, now)) }
+        @if let Some(application) = &details.application {
+            (super::applications::render_application(application))
+        } @else if let Some(follows) = follows {
+            (render_follow_problems(follows, now))
+        }
     }
 }
 

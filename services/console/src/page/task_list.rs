@@ -25,6 +25,8 @@ const REFRESH: u32 = 10;
 pub struct TaskList {
     /// Tasks, newest first.
     pub tasks: Vec<TaskStatus>,
+    /// Applications of Argo CD; empty on later pages, and with a filter by state.
+    pub applications: Vec<task_model::api::ApplicationStatus>,
     /// Cursor of the next page.
     pub next: Option<String>,
     /// State filter.
@@ -64,6 +66,7 @@ pub fn task_list(list: &TaskList, now: Timestamp, signed_in: Option<&str>) -> Ht
         h1 { "Tasks" }
         (render_filter(list))
         div #live data-changes=(changes) { (task_list_live(list, now)) }
+        (super::applications::render_applications(&list.applications))
     };
     let frame = Frame {
         refresh: Some(REFRESH),

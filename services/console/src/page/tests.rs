@@ -116,6 +116,7 @@ fn rendered() -> Rendered {
 fn pages() -> Vec<(&'static str, String)> {
     let (task, now) = (status(EVIL), Timestamp::UNIX_EPOCH);
     let list_of = TaskList {
+        applications: vec![],
         tasks: vec![task.clone()],
         next: Some(EVIL.into()),
         state: None,

@@ -63,7 +63,7 @@ impl ObjectKey {
 
 /// Returns true if objects of a kind may have pods.
 pub(super) fn has_pods(kind: &str) -> bool {
-    Kind::named(kind).pods() != PodMode::None
+    Kind::of("", kind).pods() != PodMode::None
 }
 
 /// Connections between the objects of a revision.

@@ -15,8 +15,11 @@ impl EntrypointService {
     /// Returns the tenant with complete definitions of its extra kinds. Asks the cluster only if the kinds have
     /// changed, or the namespaces or the policy that they depend on.
     pub async fn complete_extra_kinds(&self, tenant: Tenant) -> Result<Tenant, HttpError> {
-        if tenant.extra_kinds.is_empty() {
-            return Ok(tenant);
+        if tenant.extra_kinds.is_empty() && !tenant.cluster_wide {
+            return Ok(Tenant {
+                marea_namespace: None,
+                ..tenant
+            });
         }
 
         let before = match self.context.records.read_tenant(&tenant.name).await {
@@ -28,7 +31,11 @@ impl EntrypointService {
             return Ok(tenant);
         }
 
-        let KindDefinitions { kinds, problems } = self.look_up_kinds(&tenant).await?;
+        let KindDefinitions {
+            kinds,
+            problems,
+            marea_namespace,
+        } = self.look_up_kinds(&tenant).await?;
         if !problems.is_empty() {
             return Err(
                 HttpError::unprocessable("invalid-tenant", "the tenant is not valid")
@@ -37,6 +44,11 @@ impl EntrypointService {
         }
         Ok(Tenant {
             extra_kinds: kinds,
+            marea_namespace: if tenant.cluster_wide {
+                marea_namespace
+            } else {
+                None
+            },
             ..tenant
         })
     }
@@ -59,6 +71,8 @@ fn has_same_kinds(before: &Tenant, after: &Tenant) -> bool {
     before.extra_kinds == after.extra_kinds
         && before.namespaces == after.namespaces
         && before.policy == after.policy
+        && (before.cluster_wide, &before.marea_namespace)
+            == (after.cluster_wide, &after.marea_namespace)
 }
 
 fn cluster_unavailable() -> HttpError {

@@ -55,6 +55,7 @@ impl EntrypointService {
         let earlier = history.read_placed_below(Revision::MAX, options).await?;
         let placement = Placement {
             namespace: options.namespace.clone(),
+            served_kinds: manifests::read_outline(files).assume_kinds(),
             earlier,
         };
         let rendering = process_files(files.to_vec(), move |files| {

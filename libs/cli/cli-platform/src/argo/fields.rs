@@ -7,8 +7,6 @@ use super::{
     object_rules::{IgnoredDifference, ObjectRules},
 };
 
-/// Address and name of the cluster in which Argo CD itself runs.
-pub(super) const OWN_CLUSTER: [&str; 2] = ["https://kubernetes.default.svc", "in-cluster"];
 /// Sync options that change how Argo CD works, but not the objects of a sync that succeeds.
 const HARMLESS_OPTIONS: [&str; 8] = [
     "ApplyOutOfSyncOnly",
@@ -62,6 +60,13 @@ impl Fields {
     }
 
     pub(super) fn add_spec(&mut self, spec: &Value) {
+        // Without automated sync, whoever syncs decides, and Argo CD does not prune unless asked.
+        let automated = &spec["syncPolicy"]["automated"];
+        if !automated.is_object() || automated["enabled"] == false {
+            self.pruning = Pruning::Confirmed;
+        } else if automated["prune"] != true {
+            self.pruning = Pruning::Never;
+        }
         for (key, value) in list_fields(spec) {
             match (key, value) {
                 ("source" | "sources" | "project" | "info" | "revisionHistoryLimit", _) => {}
@@ -85,24 +90,14 @@ impl Fields {
     }
 
     fn add_destination(&mut self, destination: &Value) {
-        for (key, value) in list_fields(destination) {
-            let address = value
-                .as_str()
-                .unwrap_or_default()
-                .trim_end_matches('/')
-                .trim_end_matches(":443");
-            match key {
-                "namespace" | "name" => {}
-                "server" if OWN_CLUSTER.contains(&address.trim_end_matches(".cluster.local")) => {}
-                _ => self.unsupported.push(format!("spec.destination.{key}")),
+        for (key, _) in list_fields(destination) {
+            if !["namespace", "name", "server"].contains(&key) {
+                self.unsupported.push(format!("spec.destination.{key}"));
             }
         }
     }
 
     fn add_policy(&mut self, policy: &Value) {
-        if policy["automated"]["prune"] != true {
-            self.pruning = Pruning::Never;
-        }
         // With `allowEmpty`, a commit without objects is refused when it comes.
         for (key, value) in list_fields(&policy["automated"]) {
             if !["enabled", "prune", "selfHeal", "allowEmpty"].contains(&key) || value != true {
@@ -113,7 +108,7 @@ impl Fields {
 
         for (key, value) in list_fields(policy) {
             match (key, value) {
-                ("automated" | "retry", _) => {}
+                ("automated" | "retry" | "managedNamespaceMetadata", _) => {}
                 ("syncOptions", Value::Array(options)) => {
                     for option in options {
                         self.add_option(option.as_str().unwrap_or_default());

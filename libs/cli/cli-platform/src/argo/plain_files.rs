@@ -3,6 +3,7 @@
 use std::{fs, path::Path};
 
 use cli_base::failure::Failure;
+use globset::Glob;
 use task_model::{Problem, SourceFile};
 use walkdir::WalkDir;
 
@@ -13,6 +14,34 @@ const SKIP_MARKER: &str = "+argocd:skip-file-rendering";
 /// Argo CD takes a file with all of these texts for a manifest, even if it cannot read an object from it.
 const MANIFEST_WORDS: [&str; 3] = ["apiVersion:", "kind:", "metadata:"];
 
+/// Values of `directory.include` and `directory.exclude`; empty without one.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct FileFilter {
+    pub(super) include: String,
+    pub(super) exclude: String,
+}
+
+impl FileFilter {
+    pub(super) fn is_valid(pattern: &str) -> bool {
+        Glob::new(pattern).is_ok()
+    }
+
+    /// Returns a test for paths within the folder. As in Argo CD, `*` also matches `/`.
+    pub fn compile(&self) -> impl Fn(&Path) -> bool + use<> {
+        let [include, exclude] = [&self.include, &self.exclude].map(|pattern| {
+            if pattern.is_empty() {
+                None
+            } else {
+                Glob::new(pattern).ok().map(|glob| glob.compile_matcher())
+            }
+        });
+        move |path| {
+            include.as_ref().is_none_or(|glob| glob.is_match(path))
+                && !exclude.as_ref().is_some_and(|glob| glob.is_match(path))
+        }
+    }
+}
+
 /// Returns the files with manifests, named by their paths in the folder. Hidden ones count, links to folders do not.
 ///
 /// # Errors
@@ -20,8 +49,10 @@ const MANIFEST_WORDS: [&str; 3] = ["apiVersion:", "kind:", "metadata:"];
 pub fn read_plain_files(
     folder: &Path,
     recursive: bool,
+    filter: &FileFilter,
 ) -> Result<Vec<Result<SourceFile, Box<Problem>>>, Failure> {
     let depth = if recursive { usize::MAX } else { 1 };
+    let is_wanted = filter.compile();
     let mut files = vec![];
     for entry in WalkDir::new(folder).max_depth(depth).sort_by_file_name() {
         let entry = entry.map_err(|error| describe_file_error(error.into()))?;
@@ -35,6 +66,10 @@ pub fn read_plain_files(
             Ok(inner) if entry.depth() > 0 => inner.as_os_str(),
             _ => entry.file_name(),
         };
+        if !is_wanted(Path::new(name)) {
+            continue;
+        }
+
         let bytes = fs::read(path).map_err(describe_file_error)?;
         let file = manifests::decode_source(&name.to_string_lossy(), &bytes);
         if !file.as_ref().is_ok_and(is_skipped) {

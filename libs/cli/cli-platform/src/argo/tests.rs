@@ -17,28 +17,52 @@ fn read(change: Value) -> Result<Application, Skip> {
         },
     });
     merge_patch(&mut document, change);
-    read_application(&document, &|address| address == REPOSITORY)
+    let own_addresses = &["git.example/shop".to_owned()];
+    let allowed = &[
+        "https://charts.example".to_owned(),
+        "registry.example/team".to_owned(),
+    ];
+    let destinations = &[
+        ("https://pro.example:443".to_owned(), "pro".to_owned()),
+        ("home".to_owned(), "default".to_owned()),
+    ];
+    read_application(
+        &document,
+        &ReadingRules {
+            own_addresses,
+            allowed,
+            destinations,
+            is_cluster_wide: false,
+        },
+    )
 }
 
 #[test]
 fn an_application_gives_name_path_tag_namespace_and_repairs() {
+    let build_origin = |name: Option<&str>| Origin::Git {
+        revision: GitRevision {
+            repository: None,
+            name: name.map(str::to_owned),
+        },
+        path: Some("charts/shop".to_owned()),
+    };
+
     let Application {
-        name,
-        branch,
-        path,
+        task,
+        sources,
         namespace,
         target,
         repair,
         ..
     } = read(json!({})).unwrap();
     assert_eq!(
-        (name.as_str(), path.as_str(), namespace.as_deref()),
-        ("shop", "charts/shop", Some("staging"))
+        (task.as_str(), namespace.as_deref(), target, repair),
+        ("shop", Some("staging"), None, true)
     );
-    assert_eq!((branch, target, repair), (None, None, true));
+    assert_eq!(sources[0].origin, build_origin(None));
 
     let tagged = read(json!({"spec": {"source": {"targetRevision": "v1.0.0"}}})).unwrap();
-    assert_eq!(tagged.branch.as_deref(), Some("v1.0.0"));
+    assert_eq!(tagged.sources[0].origin, build_origin(Some("v1.0.0")));
 }
 
 #[test]

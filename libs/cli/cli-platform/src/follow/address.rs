@@ -4,11 +4,11 @@ use std::path::Path;
 
 /// Address or folder of a repository, as for `git clone`. May contain a login.
 #[derive(Clone)]
-pub(super) struct Address(pub String);
+pub struct Address(pub String);
 
 impl Address {
     /// Returns the address without a login, or the whole path of a folder.
-    pub(super) fn describe(&self) -> String {
+    pub fn describe(&self) -> String {
         match self.0.split_once("://") {
             Some((scheme, rest)) => format!("{scheme}://{}", &rest[self.find_login().len()..]),
             None => Path::new(&self.0)
@@ -18,7 +18,7 @@ impl Address {
     }
 
     /// Returns the login in the address, with its `@`.
-    pub(super) fn find_login(&self) -> &str {
+    pub fn find_login(&self) -> &str {
         let rest = self.0.split_once("://").map_or("", |(_, rest)| rest);
         let authority = rest.split('/').next().unwrap_or_default();
         // A password with a slash looks like a port that is no number.
@@ -36,7 +36,7 @@ impl Address {
     }
 
     /// Returns the host and the path, which are the same for HTTPS and SSH.
-    pub(super) fn identify(&self) -> String {
+    pub fn identify(&self) -> String {
         let described = Self(self.0.trim_start_matches("file://").to_owned()).describe();
         let (host, path) = match described.split_once("://") {
             Some((_, rest)) => rest.split_once('/').unwrap_or((rest, "")),

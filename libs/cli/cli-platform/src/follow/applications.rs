@@ -1,229 +1,349 @@
-//! Reads the Applications in a folder of the repository.
+//! Finds all Applications that the folder of `--apps` leads to, through other Applications and ApplicationSets.
 
-use std::{collections::BTreeMap, path::Path, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use cli_base::failure::Failure;
+use client::Client;
 use serde_json::Value;
 use task_model::TaskName;
 
 use super::{
-    address::Address,
-    checkout::Checkout,
-    inputs::{provide_overlay, require_path, watch_plain_files},
-    render::prepare_input,
+    children::ChildFinder,
+    folder::Folder,
+    remotes::{Remotes, copy_failure},
     snapshot::Head,
     subject::Subject,
+    waves::WavePath,
 };
 use crate::{
-    argo::{Skip, read_application, read_plain_files},
+    argo::{ReadingRules, Skip, TemplateCache, expand_set, name_task, read_application},
     options::FollowOptions,
-    rendering::{chart, find_rendered_folder, kustomization, parse_documents},
-    sources::read_documents,
 };
 
 /// Maximum number of applications of one command. Each costs three requests per check.
 const MAX_APPLICATIONS: usize = 1_000;
+/// Maximum number of Applications and sets on the way to an Application.
+const MAX_DEPTH: usize = 10;
 
-/// The Applications of one commit.
+/// The Applications of one round.
 #[derive(Default)]
 pub(super) struct Applications {
-    /// Last head that had them.
-    pub head: String,
-    /// Paths whose changes matter.
-    pub pathspecs: Vec<String>,
+    /// Those that are tasks.
     pub subjects: Arc<BTreeMap<TaskName, Subject>>,
-    /// Applications and files that are not followed, by name or path.
+    pub places: BTreeMap<TaskName, Place>,
+    /// Those that only lead to others, with the number of their Applications and sets.
+    pub parents: BTreeMap<TaskName, (Subject, usize)>,
+    /// Applications, sets and files that are not followed, by name or path.
     pub skipped: BTreeMap<String, Skip>,
 }
 
-/// An object in the folder.
-struct Document {
-    content: Value,
-    /// Path of its file; `None` if an overlay has built it.
-    file: Option<String>,
+/// Where an Application comes from.
+#[derive(Clone)]
+pub(super) struct Place {
+    /// Commit with its definition.
+    pub head: Arc<Head>,
+    pathspecs: Vec<String>,
+    pub waves: WavePath,
+    /// True below an Application without automated sync, whose changes nobody has approved.
+    is_manual: bool,
+    /// Why its definition may be outdated.
+    pub failure: Option<Arc<Failure>>,
 }
 
-impl Applications {
-    /// `addresses` identify the followed repository.
-    ///
+/// What is remembered between rounds.
+#[derive(Default)]
+pub(super) struct ApplicationReader {
+    pub folder: Folder,
+    pub children: ChildFinder,
+    templates: TemplateCache,
+}
+
+impl ApplicationReader {
     /// # Errors
     /// If the repository or the folder cannot be read.
     pub(super) async fn read(
-        head: &Head,
-        folder: &str,
-        addresses: &[String],
+        &mut self,
+        client: &Client,
+        remotes: &Remotes,
         options: &FollowOptions,
-    ) -> Result<Self, Failure> {
-        let mut checkout = Checkout::new(head.read_snapshot().await?)?;
-        let mut folder = require_path(&mut checkout, Path::new(folder)).await?;
-        if let Some(parent) = find_rendered_folder(&folder) {
-            folder = parent.to_owned();
+        rules: &ReadingRules<'_>,
+    ) -> Result<Applications, Failure> {
+        let head = remotes.find_followed_head()?;
+        self.update_folder(&head, options).await?;
+        self.templates.begin_round();
+
+        let mut tree = Tree::default();
+        for (file, reason) in &self.folder.broken {
+            tree.found.skip(file, Skip::Unsupported(reason.clone()));
+        }
+        let mut open = vec![];
+        for document in &self.folder.documents {
+            let pathspecs = document.file.as_ref().map_or_else(
+                || self.folder.pathspecs.clone(),
+                |file| vec![format!(":(top,literal){file}")],
+            );
+            let place = Place {
+                head: head.clone(),
+                pathspecs,
+                waves: WavePath::default(),
+                is_manual: false,
+                failure: None,
+            };
+            open.push(Entry::new(
+                document.content.clone(),
+                document.file.as_deref(),
+                "",
+                &place,
+            ));
         }
 
-        let mut found = Self {
-            head: head.commit().to_owned(),
-            ..Self::default()
-        };
-        let documents = Box::pin(found.read_folder(&mut checkout, &folder, options.recursive))
-            .await
-            .map_err(|failure| failure.map_text(|text| checkout.shorten_paths(text)))?;
-        found.pathspecs = checkout.list_pathspecs();
+        for _ in 0..MAX_DEPTH {
+            open =
+                Box::pin(self.read_level(open, &mut tree, (client, remotes), options, rules)).await;
+            if tree.seen.len() > MAX_APPLICATIONS {
+                return Err(Failure::failed(format!(
+                    "the folder leads to more than {MAX_APPLICATIONS} Applications; split it"
+                )));
+            }
+        }
+        for entry in open {
+            tree.found.skip(
+                &entry.label,
+                Skip::Unsupported(format!("it is nested more than {MAX_DEPTH} levels deep")),
+            );
+        }
 
-        let is_own = |address: &str| addresses.contains(&Address(address.to_owned()).identify());
-        let limited = list_limited_projects(&documents);
-        for Document { content, file } in &documents {
-            let definition = match file {
-                Some(file) => vec![format!(":(top,literal){file}")],
-                None => found.pathspecs.clone(),
-            };
-            let name = content["metadata"]["name"]
-                .as_str()
-                .or(file.as_deref())
-                .unwrap_or_default();
-            let kind = content["kind"].as_str().unwrap_or_default();
-            if let Some(skip) = judge_other_kind(content) {
-                found.skipped.insert(format!("{kind}/{name}"), skip);
+        Ok(tree.finish())
+    }
+
+    async fn update_folder(&mut self, head: &Head, options: &FollowOptions) -> Result<(), Failure> {
+        let known = &mut self.folder;
+        if !known.head.is_empty()
+            && head
+                .list_equal_commits(&known.head, &known.pathspecs)
+                .await?
+                .contains(&known.head)
+        {
+            head.commit().clone_into(&mut known.head);
+            return Ok(());
+        }
+
+        *known = Box::pin(Folder::read(
+            head,
+            options.apps.as_deref().unwrap_or_default(),
+            options,
+        ))
+        .await?;
+        Ok(())
+    }
+
+    /// Adds the Applications among these entries, and returns the entries that they and the sets lead to.
+    async fn read_level(
+        &mut self,
+        entries: Vec<Entry>,
+        tree: &mut Tree,
+        (client, remotes): (&Client, &Remotes),
+        options: &FollowOptions,
+        rules: &ReadingRules<'_>,
+    ) -> Vec<Entry> {
+        let mut next = vec![];
+        let mut subjects = vec![];
+
+        for entry in entries {
+            if !tree.admit(&entry) {
                 continue;
             }
-
-            match read_application(content, &is_own) {
-                Ok(_) if limited.contains(&&content["spec"]["project"]) => {
-                    let reason = "Marea cannot honor the syncWindows of its project".to_owned();
-                    found.skip(name, Skip::Unsupported(reason));
+            let Entry {
+                content,
+                label,
+                place,
+            } = entry;
+            if content["kind"] == "ApplicationSet" {
+                match Box::pin(expand_set(&content, rules, remotes, &mut self.templates)).await {
+                    // Argo CD does not order the Applications of a set.
+                    Ok(generated) => next.extend(generated.into_iter().map(|content| Entry {
+                        place: place.clone(),
+                        ..Entry::new(content, None, "", &place)
+                    })),
+                    Err(failure) => tree
+                        .found
+                        .skip(&label, Skip::Unsupported(failure.summary().to_owned())),
                 }
-                Ok(application) => {
-                    found.add_subject(Subject::from_application(application, definition, options))
+                continue;
+            }
+            match read_application(&content, rules) {
+                Ok(mut application) => {
+                    application.is_manual |= place.is_manual;
+                    subjects.push((
+                        Subject::from_application(application, place.pathspecs.clone(), options),
+                        place,
+                    ));
                 }
-                Err(skip) => found.skip(name, skip),
+                Err(skip) => tree.found.skip(&label, skip),
             }
         }
 
-        if found.subjects.len() > MAX_APPLICATIONS {
-            return Err(Failure::failed(format!(
-                "the folder has more than {MAX_APPLICATIONS} Applications; split it"
-            )));
-        }
-        Ok(found)
-    }
+        self.children
+            .update(
+                client,
+                remotes,
+                subjects.iter().map(|(subject, _)| subject).collect(),
+            )
+            .await;
+        for (mut subject, place) in subjects {
+            if let Some(children) = self.children.get(&subject.name) {
+                subject.has_children = true;
+                let below = Place {
+                    head: children.head.clone(),
+                    pathspecs: children.pathspecs.clone(),
+                    waves: place.waves.clone(),
+                    is_manual: subject.is_manual,
+                    failure: children
+                        .failure
+                        .as_ref()
+                        .map(|failure| Arc::new(copy_failure(failure)))
+                        .or(place.failure.clone()),
+                };
+                next.extend(children.argo_objects.iter().map(|content| {
+                    Entry::new(content.clone(), None, subject.name.as_str(), &below)
+                }));
 
-    async fn read_folder(
-        &mut self,
-        checkout: &mut Checkout,
-        folder: &Path,
-        recursive: bool,
-    ) -> Result<Vec<Document>, Failure> {
-        if !checkout.is_folder(folder) {
-            return self.read_files(checkout, folder, true).await;
-        }
-
-        let overlay_files = kustomization::FILE_NAMES.map(|name| folder.join(name));
-        let chart_file = folder.join(chart::FILE_NAME);
-        checkout.include(&overlay_files).await?;
-        checkout.watch(&chart_file);
-        if overlay_files.iter().any(|file| checkout.exists(file)) {
-            let inputs = provide_overlay(checkout, folder).await?;
-            let sources = prepare_input(checkout, &inputs, None)
-                .await?
-                .read_for_check()
-                .await?;
-            let objects = sources
-                .files
-                .iter()
-                .flat_map(|file| parse_documents(&file.content));
-            return Ok(objects
-                .map(|content| Document {
-                    content,
-                    file: None,
-                })
-                .collect());
-        }
-        if checkout.exists(&chart_file) {
-            return Err(Failure::failed(format!(
-                "{} is a chart; commit the Applications that it renders as files",
-                folder.display()
-            )));
-        }
-        self.read_files(checkout, folder, recursive).await
-    }
-
-    /// A broken file, link or submodule holds up no other one.
-    async fn read_files(
-        &mut self,
-        checkout: &mut Checkout,
-        path: &Path,
-        recursive: bool,
-    ) -> Result<Vec<Document>, Failure> {
-        let entries = watch_plain_files(checkout, path, recursive);
-        let (files, others): (Vec<_>, Vec<_>) =
-            entries.into_iter().partition(|path| checkout.is_file(path));
-        checkout.provide(&files).await?;
-        for other in others {
-            if let Err(failure) = checkout.provide(std::slice::from_ref(&other)).await {
-                let reason = checkout.shorten_paths(failure.message());
-                self.skip(&other.to_string_lossy(), Skip::Unsupported(reason));
+                let is_idle = |object: &Value| {
+                    is_setting_of_argo(object)
+                        || (object["kind"] == "Namespace" && !rules.is_cluster_wide)
+                };
+                if children.failure.is_none() && children.others.iter().all(is_idle) {
+                    let count = children
+                        .argo_objects
+                        .iter()
+                        .filter(|object| object["kind"] != "AppProject")
+                        .count();
+                    tree.found
+                        .parents
+                        .insert(subject.name.clone(), (subject, count));
+                    continue;
+                }
             }
+            tree.found.add_subject(subject, place);
         }
 
-        let folder = if checkout.is_folder(path) {
-            path
-        } else {
-            path.parent().unwrap_or(path)
+        next
+    }
+}
+
+/// An object that may be an Application or a set.
+struct Entry {
+    content: Value,
+    /// Name of an Application's task, or `KIND/NAME`.
+    label: String,
+    place: Place,
+}
+
+impl Entry {
+    /// `parent` is the name of the Application that has the object, and `above` the place of all its objects.
+    fn new(content: Value, file: Option<&str>, parent: &str, above: &Place) -> Self {
+        let name = content["metadata"]["name"]
+            .as_str()
+            .or(file)
+            .unwrap_or_default();
+        let label = match content["kind"].as_str().unwrap_or_default() {
+            "Application" if is_from_argo(&content) => {
+                name_task(name).map_or(name.to_owned(), |task| task.to_string())
+            }
+            kind => format!("{kind}/{name}"),
         };
-        checkout.watch_matching(folder, "*.jsonnet", "glob");
-        for (file, _) in checkout.list_entries(path) {
-            let is_read = recursive || file.parent() == Some(folder);
-            if is_read
-                && file
-                    .extension()
-                    .is_some_and(|extension| extension == "jsonnet")
+
+        let wave = content["metadata"]["annotations"]["argocd.argoproj.io/sync-wave"].as_str();
+        let waves = above.waves.descend(
+            parent,
+            wave.and_then(|wave| wave.trim().parse().ok()).unwrap_or(0),
+        );
+        Self {
+            content,
+            label,
+            place: Place {
+                waves,
+                ..above.clone()
+            },
+        }
+    }
+}
+
+/// The Applications while they are collected.
+#[derive(Default)]
+struct Tree {
+    found: Applications,
+    /// Specs of the Applications and sets by label.
+    seen: BTreeMap<String, Value>,
+    /// Projects that allow syncs only at some times.
+    limited_projects: Vec<Value>,
+}
+
+impl Tree {
+    /// Returns true for a new Application or set. An Application may have itself, or one above it, among its objects.
+    fn admit(
+        &mut self,
+        Entry {
+            content,
+            label,
+            place,
+        }: &Entry,
+    ) -> bool {
+        if content["kind"] == "AppProject" && !content["spec"]["syncWindows"][0].is_null() {
+            self.limited_projects
+                .push(content["metadata"]["name"].clone());
+        }
+        if let Some(skip) = judge_other_kind(content) {
+            self.found.skipped.insert(label.clone(), skip);
+            return false;
+        }
+
+        let Some(known) = self.seen.get(label) else {
+            self.seen.insert(label.clone(), content["spec"].clone());
+            return true;
+        };
+        if *known != content["spec"] && !place.waves.passes_through(label) {
+            self.found
+                .skip(label, Skip::Unsupported(SAME_NAME.to_owned()));
+        }
+        false
+    }
+
+    fn finish(mut self) -> Applications {
+        for (label, spec) in &self.seen {
+            if self.limited_projects.contains(&spec["project"])
+                && !self.found.skipped.contains_key(label)
             {
-                let reason = "Marea does not render Jsonnet".to_owned();
-                self.skip(&file.to_string_lossy(), Skip::Unsupported(reason));
+                self.found.skip(
+                    label,
+                    Skip::Unsupported(
+                        "Marea cannot honor the syncWindows of its project".to_owned(),
+                    ),
+                );
             }
         }
-
-        let place = checkout.locate(path);
-        let mut documents = vec![];
-        if !place.exists() {
-            return Ok(documents);
-        }
-        for source in read_plain_files(&place, recursive)? {
-            let file =
-                folder.join(source.map_or_else(|problem| problem.file, |source| source.name));
-            let name = file.to_string_lossy();
-            match read_documents(&checkout.locate(&file)) {
-                Ok(contents) => documents.extend(contents.into_iter().map(|content| Document {
-                    content,
-                    file: Some(name.to_string()),
-                })),
-                Err(failure) => self.skip(
-                    &name,
-                    Skip::Unsupported(checkout.shorten_paths(failure.message())),
-                ),
-            }
-        }
-        Ok(documents)
+        self.found
     }
+}
 
-    fn add_subject(&mut self, subject: Subject) {
-        let name = subject.name.clone();
-        if self.subjects.contains_key(&name) || self.skipped.contains_key(name.as_str()) {
-            self.skip(name.as_str(), Skip::Unsupported(String::new()));
-        } else {
-            Arc::make_mut(&mut self.subjects).insert(name, subject);
-        }
-    }
+const SAME_NAME: &str = "several Applications have this name";
 
+impl Applications {
     /// Of several Applications with one name, none is followed.
-    fn skip(&mut self, name: &str, mut reason: Skip) {
-        let followed = name
-            .parse::<TaskName>()
-            .ok()
-            .and_then(|name| Arc::make_mut(&mut self.subjects).remove(&name));
-        if followed.is_some() || self.skipped.contains_key(name) {
-            reason = Skip::Unsupported("several Applications have this name".to_owned());
+    fn add_subject(&mut self, subject: Subject, place: Place) {
+        if !self.skipped.contains_key(subject.name.as_str()) {
+            self.places.insert(subject.name.clone(), place);
+            Arc::make_mut(&mut self.subjects).insert(subject.name.clone(), subject);
         }
-        self.skipped.insert(name.to_owned(), reason);
+    }
+
+    fn skip(&mut self, label: &str, reason: Skip) {
+        if let Ok(name) = label.parse::<TaskName>() {
+            Arc::make_mut(&mut self.subjects).remove(&name);
+            self.places.remove(&name);
+            self.parents.remove(&name);
+        }
+        self.skipped.entry(label.to_owned()).or_insert(reason);
     }
 
     /// Returns the number of applications and files that are meant to be followed, but are not.
@@ -235,36 +355,26 @@ impl Applications {
     }
 }
 
-/// Returns the names of the projects that allow syncs only at some times.
-fn list_limited_projects(documents: &[Document]) -> Vec<&Value> {
-    let contents = documents.iter().map(|document| &document.content);
-    contents
-        .filter(|content| {
-            content["kind"] == "AppProject" && !content["spec"]["syncWindows"][0].is_null()
-        })
-        .map(|project| &project["metadata"]["name"])
-        .collect()
+fn is_from_argo(object: &Value) -> bool {
+    object["apiVersion"]
+        .as_str()
+        .is_some_and(|version| version.starts_with("argoproj.io/"))
 }
 
-/// Returns why an object of the folder is not followed; `None` for an Application.
-fn judge_other_kind(object: &Value) -> Option<Skip> {
-    let version = object["apiVersion"].as_str().unwrap_or_default();
+fn is_setting_of_argo(object: &Value) -> bool {
     let labels = &object["metadata"]["labels"];
-    let is_setting_of_argo = labels["app.kubernetes.io/part-of"] == "argocd"
-        || labels["argocd.argoproj.io/secret-type"].is_string();
+    labels["app.kubernetes.io/part-of"] == "argocd"
+        || labels["argocd.argoproj.io/secret-type"].is_string()
+}
 
-    let reason = match object["kind"].as_str().unwrap_or_default() {
-        "Application" if version.starts_with("argoproj.io/") => return None,
-        "ApplicationSet" => "it is an ApplicationSet; write its Applications into files",
+/// Returns why an object is not followed; `None` for an Application or a set.
+fn judge_other_kind(object: &Value) -> Option<Skip> {
+    Some(match object["kind"].as_str().unwrap_or_default() {
+        "Application" | "ApplicationSet" if is_from_argo(object) => return None,
         "AppProject" | "Namespace" => {
-            return Some(Skip::Idle(
-                "the tenant's namespaces and permissions replace it".to_owned(),
-            ));
+            Skip::Idle("the tenant's namespaces and permissions replace it".to_owned())
         }
-        _ if is_setting_of_argo => {
-            return Some(Skip::Idle("it is a setting of Argo CD".to_owned()));
-        }
-        _ => "it is no Application; move it into the folder of one",
-    };
-    Some(Skip::Unsupported(reason.to_owned()))
+        _ if is_setting_of_argo(object) => Skip::Idle("it is a setting of Argo CD".to_owned()),
+        _ => Skip::Unsupported("it is no Application; move it into the folder of one".to_owned()),
+    })
 }

@@ -21,6 +21,13 @@ pub(super) enum HeadState {
     Held(Option<Revision>),
     /// They wait for the end of a conflict. `--wait` does so, too, for at most this time.
     Blocked(Duration),
+    /// They wait for an Application of an earlier sync wave. `--wait` does so, too, for at most this time.
+    AwaitsWave(Duration),
+    /// They need an approval, and would make these changes. `is_installed` says that an earlier revision is healthy.
+    Behind {
+        changes: Vec<task_model::api::Change<String>>,
+        is_installed: bool,
+    },
     /// They cannot be sent.
     Refused,
     /// The repository does not answer.
@@ -45,6 +52,12 @@ pub(super) struct HeadCheck {
     pub warnings: Vec<Problem>,
     /// True if objects that have left the files are pruned by a later check.
     pub may_prune_later: bool,
+    /// True if the objects have Applications that are not followed yet.
+    pub has_new_children: bool,
+    /// True if the check was about an approved commit, and the branch has a newer one.
+    pub is_for_earlier_commit: bool,
+    /// See [`Fingerprint::definition`](super::fingerprint::Fingerprint::definition).
+    pub definition: String,
 }
 
 impl HeadCheck {
@@ -57,6 +70,9 @@ impl HeadCheck {
             summary: detail.to_owned(),
             warnings: vec![],
             may_prune_later: false,
+            has_new_children: false,
+            is_for_earlier_commit: false,
+            definition: String::new(),
         }
     }
 
@@ -77,6 +93,19 @@ impl HeadCheck {
             "waiting for another command of the task",
             Provenance::default(),
         )
+    }
+
+    pub(super) fn of_earlier_wave(earlier: &super::waves::EarlierWave, change: Provenance) -> Self {
+        let (patience, fate) = if earlier.is_stuck {
+            (Duration::ZERO, "does not run")
+        } else {
+            (Duration::MAX, "is not healthy yet")
+        };
+        let detail = format!(
+            "waiting for {}, which has an earlier sync wave and {fate}",
+            earlier.name
+        );
+        Self::new(HeadState::AwaitsWave(patience), &detail, change)
     }
 
     /// Describes files whose objects a revision has. `is_sent` says that it was made from them.

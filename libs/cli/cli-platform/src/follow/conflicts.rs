@@ -27,6 +27,8 @@ const OUTSIDE_CAUSES: [&str; 10] = [
 ];
 /// Revisions of one commit that may fail in a row. A dry run does not foresee every error.
 const MAX_ATTEMPTS: usize = 5;
+/// Time in which another task may add the definition of a kind.
+const DEFINITION_PATIENCE: Duration = Duration::from_mins(1);
 
 /// Error that keeps a revision from succeeding now.
 pub(super) struct Obstacle {
@@ -66,7 +68,7 @@ pub(super) fn has_failed_briefly(revision: &RevisionStatus) -> bool {
 }
 
 fn is_brief(code: &str) -> bool {
-    code == OWNED_BY_TASK || BRIEF_CAUSES.contains(&code)
+    code == OWNED_BY_TASK || code == manifests::KIND_NOT_SERVED || BRIEF_CAUSES.contains(&code)
 }
 
 fn has_only_errors(revision: &RevisionStatus, is_wanted: impl Fn(&str) -> bool) -> bool {
@@ -94,6 +96,8 @@ pub(super) async fn find_obstacle(
     for error in &errors {
         if error.code == OWNED_BY_TASK {
             patience = patience.min(siblings.expect_release(&task.name, &error.object).await?);
+        } else if error.code == manifests::KIND_NOT_SERVED {
+            patience = patience.min(Some(DEFINITION_PATIENCE));
         } else if !is_brief(&error.code) {
             patience = None;
         }

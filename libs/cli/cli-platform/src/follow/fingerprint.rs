@@ -4,8 +4,8 @@ use task_model::status::RevisionStatus;
 
 /// Options that still matter after a revision has succeeded. All others decide only whether it does.
 const LASTING_OPTIONS: [&str; 4] = ["delete_after=", "keep_objects=", "no_prune=", "target="];
-/// Option that deletes something if it is added.
-const PRUNE_VOLUMES: &str = "prune_volumes=true";
+/// Options that delete something if they are added.
+const PRUNING_OPTIONS: [&str; 2] = ["prune_volumes=true", "prune_cluster_wide=true"];
 /// Stands among the options of a revision that prunes nothing, because another task may take one of its objects.
 const HANDS_OVER: &str = "hands_over=true";
 
@@ -14,7 +14,7 @@ const HANDS_OVER: &str = "hands_over=true";
 pub(super) struct Fingerprint {
     /// Hash of the options that change the objects; `None` in a revision of a person or of an earlier version.
     pub values: Option<String>,
-    /// Hash of the Application; empty without one.
+    /// Hash of the Application, and of the versions of charts and further repositories; empty without any.
     pub definition: String,
     /// Newest commit of the branch when the revision was sent.
     pub head: String,
@@ -84,7 +84,9 @@ impl Fingerprint {
             .iter()
             .filter(counts)
             .eq(sent.options.iter().filter(counts))
-            || (self.has_option(PRUNE_VOLUMES) && !sent.has_option(PRUNE_VOLUMES))
+            || PRUNING_OPTIONS
+                .iter()
+                .any(|option| self.has_option(option) && !sent.has_option(option))
     }
 
     fn has_option(&self, wanted: &str) -> bool {

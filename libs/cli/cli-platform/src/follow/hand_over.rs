@@ -33,7 +33,7 @@ impl ObjectName {
             && self
                 .namespace
                 .as_ref()
-                .is_none_or(|own| *own == object.namespace)
+                .is_none_or(|own| *own == object.namespace || object.namespace.is_empty())
     }
 }
 

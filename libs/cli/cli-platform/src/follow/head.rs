@@ -11,13 +11,16 @@ use tokio::{
 };
 
 use super::{
+    approval::describe_pending, remotes::Versions, render::Rendering, sources::SourceFiles,
+    waves::EarlierWave,
+};
+use super::{
     check::{HeadCheck, HeadState},
-    checkout::Checkout,
     conflicts::{find_obstacle, may_retry},
     decision::{Candidate, Decision, find_last_followed, find_running, judge_commit},
     fingerprint::Fingerprint,
     hand_over::{find_taker, list_objects, may_wait_for_objects},
-    inputs::{Inputs, provide_inputs},
+    inputs::Inputs,
     render::render_upload,
     siblings::Siblings,
     snapshot::Head,
@@ -35,7 +38,13 @@ static RENDERINGS: Semaphore = Semaphore::const_new(8);
 
 /// Newest commit of a task's branch, with what the round knows about the repository.
 pub(super) struct NewestCommit {
-    pub head: Arc<Head>,
+    pub versions: Versions,
+    /// True if somebody has approved these versions.
+    pub is_approved: bool,
+    /// Application that has to become healthy before new files are sent.
+    pub earlier_wave: Option<EarlierWave>,
+    /// False if the command has no repository, so that the commit means nothing to people.
+    pub has_repository: bool,
     /// Commit with the file of the Application.
     pub definitions: Option<Arc<Head>>,
     pub siblings: Arc<Siblings>,
@@ -46,6 +55,8 @@ struct KnownFiles {
     /// Last head that had them.
     head: String,
     pathspecs: Vec<String>,
+    /// See [`Fingerprint::definition`].
+    definition: String,
     /// See [`Fingerprint::files`].
     hash: String,
     /// Commit that has changed them, or the Application.
@@ -71,8 +82,8 @@ struct Refusal {
 
 /// Files of a task in a temporary folder.
 struct PreparedFiles {
-    checkout: Checkout,
-    inputs: Result<Inputs, Failure>,
+    files: SourceFiles,
+    inputs: Result<Vec<Inputs>, Failure>,
 }
 
 /// Follows the newest commit of a branch for one task.
@@ -103,8 +114,19 @@ impl HeadFollower {
         task: Option<&TaskStatus>,
         commit: &NewestCommit,
     ) -> Result<HeadCheck, Failure> {
-        let head = commit.head.commit();
-        let fingerprint = self.subject.take_fingerprint(head, self.client.token());
+        let head = commit.versions.head.commit();
+        let fingerprint = self
+            .subject
+            .take_fingerprint(&commit.versions, self.client.token());
+        self.known
+            .take_if(|known| known.definition != fingerprint.definition);
+        if commit.is_approved
+            && let Some(known) = &mut self.known
+        {
+            known
+                .refusal
+                .take_if(|refusal| matches!(refusal.check.state, HeadState::Behind { .. }));
+        }
         if task.is_some() {
             self.seen_with_task = Some(head.to_owned());
         }
@@ -129,6 +151,7 @@ impl HeadFollower {
             }
         }
 
+        check.definition.clone_from(&fingerprint.definition);
         if matches!(check.state, HeadState::Current(_) | HeadState::Held(_)) {
             self.settled = Some(fingerprint);
         }
@@ -142,7 +165,7 @@ impl HeadFollower {
         commit: &NewestCommit,
         fingerprint: &Fingerprint,
     ) -> Result<HeadCheck, Failure> {
-        if let Err(failure) = self.advance_files(&commit.head).await {
+        if let Err(failure) = self.advance_files(&commit.versions.head).await {
             return Ok(HeadCheck::of_failure(
                 HeadState::Unreadable,
                 &failure,
@@ -154,23 +177,28 @@ impl HeadFollower {
         }
 
         let _turn = wait_for_turn().await;
-        let files = match Box::pin(self.prepare_files(task, commit, fingerprint)).await {
-            Ok(files) => files,
-            Err(failure) => {
-                return Ok(HeadCheck::of_failure(
-                    HeadState::Unreadable,
-                    &failure,
-                    Provenance::default(),
-                ));
-            }
-        };
+        let PreparedFiles { files, inputs } =
+            match Box::pin(self.prepare_files(task, commit, fingerprint)).await {
+                Ok(files) => files,
+                Err(failure) => {
+                    return Ok(HeadCheck::of_failure(
+                        HeadState::Unreadable,
+                        &failure,
+                        Provenance::default(),
+                    ));
+                }
+            };
         if let Some(check) = self.recall_check(task, fingerprint) {
             return Ok(check);
         }
 
-        let sent = match files.inputs {
+        if let (Some(earlier), Some(known), Ok(_)) = (&commit.earlier_wave, &self.known, &inputs) {
+            return Ok(HeadCheck::of_earlier_wave(earlier, known.change.clone()));
+        }
+
+        let sent = match inputs {
             Ok(inputs) => {
-                Box::pin(self.send_files(task, &files.checkout, &inputs, fingerprint, commit)).await
+                Box::pin(self.send_files(task, &files, &inputs, fingerprint, commit)).await
             }
             Err(failure) => Err(failure),
         };
@@ -181,9 +209,13 @@ impl HeadFollower {
                 Err(failure)
             }
             Err(failure) => {
-                let failure = failure.map_text(|text| files.checkout.shorten_paths(text));
+                let failure = failure.map_text(|text| files.shorten_paths(text));
                 let check =
                     HeadCheck::of_failure(HeadState::Refused, &failure, known.change.clone());
+                known.refusal = Some(Refusal::after(earlier_refusal, check.clone()));
+                Ok(check)
+            }
+            Ok(check) if matches!(check.state, HeadState::Behind { .. }) => {
                 known.refusal = Some(Refusal::after(earlier_refusal, check.clone()));
                 Ok(check)
             }
@@ -278,16 +310,16 @@ impl HeadFollower {
         commit: &NewestCommit,
         fingerprint: &Fingerprint,
     ) -> Result<PreparedFiles, Failure> {
-        let head = &commit.head;
+        let head = &commit.versions.head;
         let snapshot = head.read_snapshot().await?;
-        let mut checkout = Checkout::new(snapshot.clone())?;
-        let inputs = Box::pin(provide_inputs(&mut checkout, &self.subject)).await;
-        let pathspecs = checkout.list_pathspecs();
+        let mut files = SourceFiles::new(&commit.versions).await?;
+        let inputs = Box::pin(files.provide(&self.subject, &commit.versions)).await;
+        let pathspecs = files.main.list_pathspecs();
         if let Some(known) = &mut self.known
             && known.pathspecs == pathspecs
         {
             known.is_complete = inputs.is_ok();
-            return Ok(PreparedFiles { checkout, inputs });
+            return Ok(PreparedFiles { files, inputs });
         }
 
         let mut change = head.find_last_change(&pathspecs).await?;
@@ -308,7 +340,10 @@ impl HeadFollower {
             let edit = definitions
                 .find_last_change(&self.subject.definition)
                 .await?;
-            if edit.time > change.time || commits.contains(&sent.head) {
+            if edit.time > change.time
+                || commits.contains(&sent.head)
+                || self.subject.find_main_revision().is_none()
+            {
                 change = edit;
             }
         }
@@ -317,7 +352,15 @@ impl HeadFollower {
             head: head.commit().to_owned(),
             pathspecs,
             hash,
-            change: change.provenance,
+            definition: fingerprint.definition.clone(),
+            change: Provenance {
+                chart: commit.versions.describe_charts(),
+                ..if commit.has_repository {
+                    change.provenance
+                } else {
+                    Provenance::default()
+                }
+            },
             commits,
             is_complete: inputs.is_ok(),
             same_as: None,
@@ -325,26 +368,33 @@ impl HeadFollower {
             refusal: None,
             obstacle: None,
         });
-        Ok(PreparedFiles { checkout, inputs })
+        Ok(PreparedFiles { files, inputs })
     }
 
     /// Sends the files, unless an earlier revision has their objects.
     async fn send_files(
         &mut self,
         task: Option<&TaskStatus>,
-        checkout: &Checkout,
-        inputs: &Inputs,
+        files: &SourceFiles,
+        inputs: &[Inputs],
         fingerprint: &Fingerprint,
         commit: &NewestCommit,
     ) -> Result<HeadCheck, Failure> {
-        let (mut upload, sources) = Box::pin(render_upload(
-            &self.client,
-            &self.subject,
-            checkout,
-            inputs,
-            None,
-        ))
-        .await?;
+        let rendering = Box::pin(render_upload(&self.client, &self.subject, inputs, None)).await?;
+        if !self.subject.has_children
+            && (rendering.has_applications() || rendering.upload.files.is_empty())
+        {
+            return Ok(HeadCheck {
+                has_new_children: true,
+                ..HeadCheck::of_contention()
+            });
+        }
+
+        let Rendering {
+            mut upload,
+            sources,
+            ..
+        } = rendering;
         let known = self.known.as_ref().expect("the files are prepared");
         let change = known.change.clone();
         let candidate = Candidate {
@@ -363,7 +413,7 @@ impl HeadFollower {
                 let is_same = match candidate.compare_with(task, number, sources.varies) {
                     Some(is_same) => is_same,
                     None => {
-                        self.compare_files(task, number, (checkout, inputs), (&upload, &sources))
+                        self.compare_files(task, number, inputs, (&upload, &sources))
                             .await?
                     }
                 };
@@ -373,6 +423,17 @@ impl HeadFollower {
                     return Ok(HeadCheck::of_revision(task, number, false, change));
                 }
             }
+        }
+
+        if self.subject.is_manual && !commit.is_approved {
+            return Box::pin(describe_pending(
+                &self.client,
+                task,
+                &upload,
+                &fingerprint.head,
+                change,
+            ))
+            .await;
         }
 
         let taker = Box::pin(self.complete_upload(&mut upload, task, commit, fingerprint)).await?;
@@ -392,7 +453,7 @@ impl HeadFollower {
         check
             .warnings
             .iter_mut()
-            .for_each(|warning| warning.file = checkout.shorten_paths(&warning.file));
+            .for_each(|warning| warning.file = files.shorten_paths(&warning.file));
         Ok(check)
     }
 
@@ -411,19 +472,16 @@ impl HeadFollower {
         }
 
         let _turn = wait_for_turn().await;
-        let PreparedFiles { checkout, inputs } =
-            Box::pin(self.prepare_files(Some(task), commit, fingerprint)).await?;
+        let PreparedFiles {
+            files: _files,
+            inputs,
+        } = Box::pin(self.prepare_files(Some(task), commit, fingerprint)).await?;
         let inputs = inputs?;
-        let (upload, sources) = Box::pin(render_upload(
-            &self.client,
-            &self.subject,
-            &checkout,
-            &inputs,
-            None,
-        ))
-        .await?;
+        let Rendering {
+            upload, sources, ..
+        } = Box::pin(render_upload(&self.client, &self.subject, &inputs, None)).await?;
         let is_same = self
-            .compare_files(task, revision, (&checkout, &inputs), (&upload, &sources))
+            .compare_files(task, revision, &inputs, (&upload, &sources))
             .await?;
 
         self.known
@@ -455,16 +513,12 @@ impl HeadFollower {
         }
 
         let _turn = wait_for_turn().await;
-        let PreparedFiles { checkout, inputs } =
-            Box::pin(self.prepare_files(Some(task), commit, fingerprint)).await?;
-        let (mut upload, _) = Box::pin(render_upload(
-            &self.client,
-            &self.subject,
-            &checkout,
-            &inputs?,
-            None,
-        ))
-        .await?;
+        let PreparedFiles {
+            files: _files,
+            inputs,
+        } = Box::pin(self.prepare_files(Some(task), commit, fingerprint)).await?;
+        let Rendering { mut upload, .. } =
+            Box::pin(render_upload(&self.client, &self.subject, &inputs?, None)).await?;
         let taker =
             Box::pin(self.complete_upload(&mut upload, Some(task), commit, fingerprint)).await?;
         let Some(obstacle) = find_obstacle(&self.client, task, &upload, &commit.siblings).await?
@@ -495,7 +549,7 @@ impl HeadFollower {
                 find_taker(
                     task,
                     &list_objects(upload),
-                    commit.head.commit(),
+                    commit.versions.head.commit(),
                     &commit.siblings,
                 )
                 .await?
@@ -550,7 +604,7 @@ impl HeadFollower {
         &self,
         task: &TaskStatus,
         number: Revision,
-        (checkout, inputs): (&Checkout, &Inputs),
+        inputs: &[Inputs],
         (upload, sources): (&Upload, &Sources),
     ) -> Result<bool, Failure> {
         let id = task.id.to_string();
@@ -561,14 +615,9 @@ impl HeadFollower {
         let files = task
             .find_revision(number)
             .map(|revision| task.find_files_revision(revision).revision);
-        let (numbered, _) = Box::pin(render_upload(
-            &self.client,
-            &self.subject,
-            checkout,
-            inputs,
-            files,
-        ))
-        .await?;
+        let numbered = Box::pin(render_upload(&self.client, &self.subject, inputs, files))
+            .await?
+            .upload;
         Ok(self.client.compare_files(&id, number, &numbered).await?)
     }
 }
@@ -586,7 +635,7 @@ impl Refusal {
     }
 }
 
-async fn wait_for_turn() -> SemaphorePermit<'static> {
+pub(super) async fn wait_for_turn() -> SemaphorePermit<'static> {
     let turn = RENDERINGS.acquire().await;
     turn.expect("the semaphore is never closed")
 }

@@ -6,6 +6,7 @@ use std::{
 };
 
 use cli_base::{CommandResult, failure::Failure};
+use serde_json::Value;
 
 use super::{checkout::Checkout, subject::Subject};
 use crate::{
@@ -32,7 +33,7 @@ const CHART_PARTS: [&str; 6] = [
 ];
 
 /// How a path is rendered. Argo CD's rules differ from those of `marea apply`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum InputKind {
     AsForApply,
     /// With kustomize, even if the folder is also a chart.
@@ -40,13 +41,20 @@ pub(super) enum InputKind {
     /// Not at all. Files are skipped as in Argo CD.
     PlainFiles {
         recursive: bool,
+        filter: argo::FileFilter,
     },
 }
 
 /// Arguments for the rendering of a checkout, with paths on the disk.
 pub(super) struct Inputs {
     pub path: PathBuf,
+    /// Folder at which absolute paths of the source begin.
+    pub root: PathBuf,
     pub kind: InputKind,
+    /// The fields of the Application's source that change the rendering; null without one.
+    pub settings: Value,
+    /// Top folders of the Application's sources, by their `ref`.
+    pub references: std::collections::BTreeMap<String, PathBuf>,
     pub chart: ChartOptions,
     pub access: FileAccess,
     /// Charts that may lack dependencies, each after those that it contains.
@@ -56,6 +64,8 @@ pub(super) struct Inputs {
 struct InputFinder<'a> {
     checkout: &'a mut Checkout,
     kind: InputKind,
+    /// Patterns of `--allow-repo`.
+    allowed: &'a [String],
     /// Charts and overlays whose files are in the checkout.
     visited: BTreeSet<PathBuf>,
     charts: Vec<PathBuf>,
@@ -66,38 +76,60 @@ struct InputFinder<'a> {
 pub(super) async fn provide_inputs(
     checkout: &mut Checkout,
     subject: &Subject,
+    path: &str,
+    source: &Value,
 ) -> Result<Inputs, Failure> {
-    let mut path = require_path(checkout, Path::new(&subject.path)).await?;
+    let mut path = require_path(checkout, Path::new(path)).await?;
     if let Some(folder) = find_rendered_folder(&path)
         && !checkout.is_folder(&path)
     {
         path = folder.to_owned();
     }
 
+    let mut options = provide_values(checkout, subject).await?;
+    let mut finder = InputFinder::new(checkout, &subject.allowed);
+    if finder.checkout.is_folder(&path) {
+        finder
+            .add_folder(&path, subject, source, &mut options)
+            .await?;
+    } else {
+        finder.checkout.include(std::slice::from_ref(&path)).await?;
+    }
+
+    Ok(Inputs {
+        settings: source.clone(),
+        ..finder.finish(&path, options)
+    })
+}
+
+/// Fills a checkout with the files of `--values`, and returns the options with their places.
+pub(super) async fn provide_values(
+    checkout: &mut Checkout,
+    subject: &Subject,
+) -> Result<ChartOptions, Failure> {
     let mut options = subject.chart.clone();
     for file in options.values.iter_mut().filter(|file| file.is_relative()) {
         let resolved = require_path(checkout, file).await?;
         checkout.include(std::slice::from_ref(&resolved)).await?;
         *file = checkout.locate(&resolved);
     }
-
-    let mut finder = InputFinder::new(checkout);
-    if finder.checkout.is_folder(&path) {
-        finder.add_folder(&path, subject, &mut options).await?;
-    } else {
-        finder.checkout.include(std::slice::from_ref(&path)).await?;
-    }
-    Ok(finder.finish(&path, options))
+    Ok(options)
 }
 
-/// Fills a checkout with the files of an overlay.
-pub(super) async fn provide_overlay(
+/// Fills a checkout with the files of an overlay, or else of a chart.
+pub(super) async fn provide_rendered_folder(
     checkout: &mut Checkout,
     folder: &Path,
+    is_overlay: bool,
+    allowed: &[String],
 ) -> Result<Inputs, Failure> {
-    let mut finder = InputFinder::new(checkout);
-    finder.kind = InputKind::Overlay;
-    finder.add_overlay(folder).await?;
+    let mut finder = InputFinder::new(checkout, allowed);
+    if is_overlay {
+        finder.kind = InputKind::Overlay;
+        finder.add_overlay(folder).await?;
+    } else {
+        finder.add_chart(folder).await?;
+    }
     Ok(finder.finish(folder, ChartOptions::default()))
 }
 
@@ -140,8 +172,9 @@ pub(super) fn watch_plain_files(
 }
 
 impl<'a> InputFinder<'a> {
-    fn new(checkout: &'a mut Checkout) -> Self {
+    fn new(checkout: &'a mut Checkout, allowed: &'a [String]) -> Self {
         Self {
+            allowed,
             checkout,
             kind: InputKind::AsForApply,
             visited: BTreeSet::new(),
@@ -153,7 +186,10 @@ impl<'a> InputFinder<'a> {
     fn finish(self, path: &Path, chart: ChartOptions) -> Inputs {
         Inputs {
             path: self.checkout.locate(path),
+            root: self.checkout.locate(Path::new("")),
             kind: self.kind,
+            settings: Value::Null,
+            references: Default::default(),
             chart,
             access: self.access,
             charts: self.charts,
@@ -164,21 +200,22 @@ impl<'a> InputFinder<'a> {
         &mut self,
         folder: &Path,
         subject: &Subject,
+        source: &Value,
         options: &mut ChartOptions,
     ) -> CommandResult {
         let main_files = kustomization::FILE_NAMES
             .iter()
             .chain([&chart::FILE_NAME])
             .map(|name| folder.join(name));
-        let overrides = argo::list_override_files(folder, subject.name.as_str());
+        let name = subject
+            .application
+            .as_deref()
+            .unwrap_or(subject.name.as_str());
+        let overrides = argo::list_override_files(folder, name);
         self.checkout
             .include(&main_files.chain(overrides).collect::<Vec<_>>())
             .await?;
-        let settings = argo::read_settings(
-            &self.checkout.locate(folder),
-            subject.name.as_str(),
-            &subject.source,
-        )?;
+        let settings = argo::read_settings(&self.checkout.locate(folder), name, source)?;
 
         let has_overlay = kustomization::FILE_NAMES
             .iter()
@@ -188,14 +225,17 @@ impl<'a> InputFinder<'a> {
             if settings.has_helm && !has_chart {
                 return Err(Failure::failed(format!(
                     "the Application has `helm`, but {} has no Chart.yaml",
-                    subject.path
+                    folder.display()
                 )));
             }
-            if settings.recursive || !(has_overlay || has_chart) {
+            if !settings.kustomize.is_null() {
+                self.edit_kustomization(folder, &settings.kustomize).await?;
+            } else if settings.has_directory() || !(has_overlay || has_chart) {
                 self.kind = InputKind::PlainFiles {
+                    filter: settings.filter.clone(),
                     recursive: settings.recursive,
                 };
-                self.refuse_jsonnet(folder, settings.recursive)?;
+                self.refuse_jsonnet(folder, &settings)?;
                 return self.add_plain_folder(folder, settings.recursive).await;
             }
             if has_overlay && !settings.has_helm {
@@ -207,9 +247,8 @@ impl<'a> InputFinder<'a> {
         if has_chart {
             options.skip_crds |= settings.skips_crds;
             let files = settings
-                .value_files
-                .iter()
-                .chain(settings.file_parameters.iter().map(|(_, file)| file));
+                .list_files()
+                .filter(|file| argo::split_reference(file).is_none());
             let files: Vec<_> = files
                 .map(|file| {
                     file.strip_prefix("/")
@@ -225,8 +264,9 @@ impl<'a> InputFinder<'a> {
                     .map(|file| self.checkout.locate(file))
                     .filter(|file| file.exists()),
             );
+            let has_references = files.len() < settings.list_files().count();
             let texts = [&options.set[..], &settings.parameters, &[settings.values]].concat();
-            if ChartUsage::scan(&on_disk, &texts).may_read_files() {
+            if has_references || ChartUsage::scan(&on_disk, &texts).may_read_files() {
                 self.checkout.include(&[folder.to_owned()]).await?;
             }
             return self.add_chart(folder).await;
@@ -239,6 +279,46 @@ impl<'a> InputFinder<'a> {
             .await
     }
 
+    /// Writes the Application's options into the kustomization of the checkout, before its paths are checked.
+    async fn edit_kustomization(&mut self, folder: &Path, options: &Value) -> CommandResult {
+        let Some(name) = kustomization::FILE_NAMES
+            .into_iter()
+            .find(|name| self.has_file(folder, name))
+        else {
+            return Err(Failure::failed(format!(
+                "the Application has `kustomize`, but {} has no kustomization.yaml",
+                folder.display()
+            )));
+        };
+        for component in options["components"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+        {
+            if let Some(path) = self.resolve_entry(folder, component).await?
+                && !self.checkout.exists(&path)
+            {
+                self.checkout.watch(&path);
+            }
+        }
+
+        let file = self.checkout.locate(&folder.join(name));
+        let mut content = read_documents(&file)?
+            .into_iter()
+            .next()
+            .unwrap_or_default();
+        let exists = |component: &str| {
+            self.checkout
+                .exists(&remove_parents(&folder.join(component)))
+        };
+        argo::edit_kustomization(&mut content, options, exists).map_err(Failure::failed)?;
+
+        // The file may be a link to one that other overlays use.
+        std::fs::remove_file(&file).map_err(describe_file_error)?;
+        std::fs::write(&file, manifests::to_yaml(&content)).map_err(describe_file_error)
+    }
+
     async fn add_plain_folder(&mut self, folder: &Path, recursive: bool) -> CommandResult {
         let files = watch_plain_files(self.checkout, folder, recursive);
         self.checkout.provide(&files).await?;
@@ -248,14 +328,16 @@ impl<'a> InputFinder<'a> {
     }
 
     /// Argo CD also renders these files of a folder.
-    fn refuse_jsonnet(&mut self, folder: &Path, recursive: bool) -> CommandResult {
+    fn refuse_jsonnet(&mut self, folder: &Path, settings: &argo::SourceSettings) -> CommandResult {
+        let is_wanted = settings.filter.compile();
         self.checkout.watch_matching(folder, "*.jsonnet", "glob");
 
         for (path, _) in self.checkout.list_entries(folder) {
             if path
                 .extension()
                 .is_some_and(|extension| extension == "jsonnet")
-                && (recursive || path.parent() == Some(folder))
+                && (settings.recursive || path.parent() == Some(folder))
+                && is_wanted(path.strip_prefix(folder).unwrap_or(&path))
             {
                 return Err(Failure::failed(format!(
                     "Marea does not render Jsonnet, so the objects of {} would be missing",
@@ -404,7 +486,10 @@ impl<'a> InputFinder<'a> {
         entry: &str,
     ) -> Result<Option<PathBuf>, Failure> {
         let is_inline = entry.contains('\n');
-        if !is_inline && entry.to_lowercase().contains("file://") {
+        if !is_inline
+            && entry.to_lowercase().contains("file://")
+            && !argo::is_allowed(self.allowed, entry)
+        {
             let overlay = self.checkout.locate(folder);
             return Err(Failure::failed(format!(
                 "the overlay in {} names a file:// address, which leads out of the repository",

@@ -135,7 +135,11 @@ impl<'a> SingleRun<'a> {
             let mut steps = vec![];
             for (follower, result) in checks {
                 let name = follower.subject().name.clone();
-                self.rounds.end_check(follower);
+                self.rounds.end_check(follower, &result);
+                if result.as_ref().is_ok_and(|check| check.has_new_children) {
+                    steps.push(NextStep::Recheck);
+                    continue;
+                }
                 has_sent |= result.as_ref().is_ok_and(HeadCheck::is_in_progress);
 
                 let step = Box::pin(self.conclude(&name, result, deadline, ui)).await;
@@ -144,6 +148,8 @@ impl<'a> SingleRun<'a> {
                 }
                 steps.push(step);
             }
+
+            self.rounds.report_applications(&mut self.printer).await;
 
             let is_open = steps.contains(&NextStep::Recheck)
                 || (has_sent && steps.contains(&NextStep::RecheckAfterOthers));
@@ -176,7 +182,7 @@ impl<'a> SingleRun<'a> {
                 step = self.wait_at_most(name, RETRY_TIME);
                 Err(Failure::new(Exit::TimedOut, check.describe()))
             }
-            HeadState::Blocked(patience) => {
+            HeadState::Blocked(patience) | HeadState::AwaitsWave(patience) => {
                 step = self.wait_at_most(name, *patience);
                 if step == NextStep::Recheck {
                     self.printer
@@ -195,11 +201,16 @@ impl<'a> SingleRun<'a> {
                 }
                 ended
             }
-            HeadState::Current(_) => self.printer.print_result(name, &Ok(check.clone()), ui),
+            HeadState::Current(_) | HeadState::Behind { .. } => {
+                self.printer.print_result(name, &Ok(check.clone()), ui)
+            }
         };
 
         if result.is_ok() && self.options.wait && check.may_prune_later {
             step = NextStep::RecheckAfterOthers;
+        }
+        if result.is_ok() && check.is_for_earlier_commit {
+            step = NextStep::Recheck;
         }
         self.results.insert(name.clone(), result);
         step

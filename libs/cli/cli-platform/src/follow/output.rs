@@ -22,10 +22,18 @@ use super::check::{HeadCheck, HeadState};
 pub(super) struct Printer {
     /// True if the lines name their task, because there are several.
     pub names_tasks: bool,
+    is_silent: bool,
     printed: BTreeMap<String, String>,
 }
 
 impl Printer {
+    /// Returns a printer that reports nothing.
+    pub(super) fn silent() -> Self {
+        Self {
+            is_silent: true,
+            ..Self::default()
+        }
+    }
     pub(super) fn print_result(
         &mut self,
         name: &TaskName,
@@ -83,7 +91,7 @@ impl Printer {
 
     /// Prints a line about a topic to stderr.
     pub(super) fn report(&mut self, topic: &str, line: &str) {
-        if self.is_new(topic, line) {
+        if !self.is_silent && self.is_new(topic, line) {
             report!("{} {}", format_now(), escape_controls(&join_lines(line)));
         }
     }

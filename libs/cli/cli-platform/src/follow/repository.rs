@@ -53,8 +53,18 @@ pub(super) struct Reference {
     pub commit: String,
 }
 
+impl Reference {
+    /// Returns the same branch at an earlier commit.
+    pub(super) fn go_back_to(&self, commit: &str) -> Self {
+        Self {
+            name: self.name.clone(),
+            commit: commit.to_owned(),
+        }
+    }
+}
+
 impl References {
-    /// Returns a branch, or else a tag; for `None`, the default branch.
+    /// Returns a branch, a tag, or the commit with this full id; for `None`, the default branch.
     pub(super) fn find(
         &self,
         wanted: Option<&str>,
@@ -78,10 +88,19 @@ impl References {
             }
         }
 
+        if let Some(id) = wanted.filter(|name| is_commit_id(name)) {
+            return Ok(Reference {
+                name: id.to_owned(),
+                commit: id.to_owned(),
+            });
+        }
+
         let address = repository.address.describe();
         Err(Failure::failed(match wanted {
-            Some(name) if is_commit_id(name) => {
-                "a commit id cannot be followed; name a branch or a tag".to_owned()
+            Some(name)
+                if name.len() >= 7 && name.bytes().all(|digit| digit.is_ascii_hexdigit()) =>
+            {
+                format!("{address} has no branch or tag `{name}`; a commit needs its full id")
             }
             Some(name) => format!("{address} has no branch or tag `{name}`"),
             None => {
@@ -176,6 +195,22 @@ impl Repository {
                 &[],
             )
             .await;
+        // Not every server sends a commit by its id.
+        let whole = match whole {
+            Err(_) if name == commit => {
+                self.fetch(
+                    &[
+                        "--filter=blob:none",
+                        REMOTE,
+                        "+refs/heads/*:refs/heads/*",
+                        "+refs/tags/*:refs/tags/*",
+                    ],
+                    &[],
+                )
+                .await
+            }
+            whole => whole,
+        };
         // The history may be too large, or a partial clone may lack it. Releases then name the oldest commit in reach.
         if whole.is_err()
             && self
@@ -187,10 +222,12 @@ impl Repository {
         }
 
         self.read(&["cat-file", "-e", commit]).await.map_err(|_| {
-            Failure::failed(format!(
-                "{} has changed while it was read",
-                self.address.describe()
-            ))
+            let cause = if name == commit {
+                "has no such commit"
+            } else {
+                "has changed while it was read"
+            };
+            Failure::failed(format!("{} {cause}", self.address.describe()))
         })?;
         fetched.insert(name.clone(), commit.clone());
         Ok(())
@@ -355,6 +392,31 @@ impl Repository {
             .ok()
             .map(|address| Address(address.trim().to_owned()))
     }
+}
+
+/// Creates a repository with one empty commit, whose id is always the same. It stands in for that of a followed chart.
+pub(super) async fn create_empty_repository() -> Result<Arc<Repository>, Failure> {
+    let clone = create_private_folder()?;
+    let address = Address(clone.path().display().to_string());
+    let repository = Repository {
+        address,
+        clone,
+        is_submodule: false,
+        fetched: Mutex::default(),
+    };
+    repository.create_clone("").await?;
+
+    let stream = "commit refs/heads/main\ncommitter Marea <marea@localhost> 0 +0000\ndata 0\n";
+    repository
+        .run_git(
+            repository.prepare_git().args(["fast-import", "--quiet"]),
+            stream.as_bytes(),
+        )
+        .await?;
+    repository
+        .read(&["symbolic-ref", "HEAD", "refs/heads/main"])
+        .await?;
+    Ok(Arc::new(repository))
 }
 
 /// Fails if Git is missing.

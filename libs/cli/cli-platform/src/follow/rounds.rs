@@ -7,23 +7,33 @@ use std::{
 
 use cli_base::{CommandResult, failure::Failure};
 use client::Client;
-use futures::{StreamExt as _, stream};
-use task_model::{Provenance, TaskName, TaskStatus, api::FollowReport, provenance::shorten_text};
+use futures::{StreamExt, stream};
+use task_model::{
+    Provenance, TaskName, TaskStatus,
+    api::{CommitApproval, FollowReport},
+    provenance::shorten_text,
+};
+use tokio::sync::watch;
 
 use super::{
     address::Address,
-    applications::Applications,
+    applications::{ApplicationReader, Applications},
     branches::Branches,
     check::{HeadCheck, HeadState},
-    head::NewestCommit,
     output::Printer,
-    repository::Repository,
+    overview::Overview,
+    remotes::{Downloads, Remotes, copy_failure},
+    repository::{Repository, create_empty_repository},
     siblings::Siblings,
     snapshot::Head,
     subject::Subject,
-    task::{Round, TaskFollower},
+    task::{Round, RoundView, TaskFollower},
+    waves::{Progress, ProgressBoard, find_unfinished},
 };
-use crate::{argo::Skip, options::FollowOptions};
+use crate::{
+    argo::{ReadingRules, Skip},
+    options::FollowOptions,
+};
 
 /// Maximum number of tasks that are read at the same time.
 const CONCURRENT_READS: usize = 8;
@@ -31,7 +41,14 @@ const CONCURRENT_READS: usize = 8;
 const FOLDER_TOPIC: &str = "--apps";
 
 /// A follower with what its check begins with.
-pub(super) type DueCheck = (TaskFollower, Result<Round, Failure>);
+pub(super) struct DueCheck {
+    client: Client,
+    follower: TaskFollower,
+    round: Result<Round, Failure>,
+    /// The Applications of earlier sync waves.
+    earlier: ProgressBoard,
+    progress: watch::Sender<Progress>,
+}
 
 /// The tasks of a command.
 pub(super) struct Rounds<'a> {
@@ -42,6 +59,17 @@ pub(super) struct Rounds<'a> {
     source: FollowReport,
     /// Texts by which an Application can name the repository.
     addresses: Vec<String>,
+    /// Whether the tenant may apply every kind; `None` until the server has said it.
+    is_cluster_wide: Option<bool>,
+    /// The repositories of the last round.
+    remotes: Option<Arc<Remotes>>,
+    /// True if that round has checked all tasks.
+    was_complete: bool,
+    reader: ApplicationReader,
+    overview: Overview,
+    board: ProgressBoard,
+    /// Tasks whose last check has found that they wait for another one, which goes on by itself.
+    waiting: BTreeSet<TaskName>,
     /// Without --apps, has the only task.
     pub applications: Applications,
     /// Error of the last attempt to read them.
@@ -58,12 +86,15 @@ impl<'a> Rounds<'a> {
         client: &'a Client,
         options: &'a FollowOptions,
     ) -> Result<Self, Failure> {
-        let repository = Repository::new(Address(options.repository.clone()))?;
+        let repository = match &options.repository {
+            Some(address) => Repository::new(Address(address.clone()))?,
+            None => create_empty_repository().await?,
+        };
         let mut applications = Applications::default();
         let mut addresses = vec![repository.address.identify()];
         match &options.name {
             Some(name) => {
-                let subject = Subject::from_options(name, options);
+                let subject = Subject::from_options(name, options)?;
                 applications.subjects = Arc::new([(name.clone(), subject)].into());
             }
             None => addresses.extend(
@@ -79,7 +110,11 @@ impl<'a> Rounds<'a> {
             (folder, _) => folder.clone().unwrap_or_default(),
         };
         let source = FollowReport {
-            repository: shorten_text(&repository.address.describe()),
+            repository: if options.repository.is_some() {
+                shorten_text(&repository.address.describe())
+            } else {
+                String::new()
+            },
             apps: shorten_text(&apps),
             every_seconds: if options.once {
                 0
@@ -97,6 +132,13 @@ impl<'a> Rounds<'a> {
             addresses,
             applications,
             failure: None,
+            is_cluster_wide: None,
+            remotes: None,
+            was_complete: false,
+            reader: ApplicationReader::default(),
+            overview: Overview::default(),
+            board: ProgressBoard::new(),
+            waiting: BTreeSet::new(),
             has_reported_skips: true,
             idle,
             busy,
@@ -110,7 +152,7 @@ impl<'a> Rounds<'a> {
         printer: &mut Printer,
     ) -> Vec<DueCheck> {
         let mut tasks = BTreeMap::new();
-        let (branches, definitions) = loop {
+        let (remotes, approvals) = loop {
             let names = self
                 .list_due(done)
                 .into_iter()
@@ -125,54 +167,103 @@ impl<'a> Rounds<'a> {
                 .await;
             tasks.extend(read);
 
-            let branches = Branches::read(&self.repository).await;
-            let definitions =
-                Box::pin(self.update_applications(branches.as_deref(), printer)).await;
+            // Before the repository, which has each approved commit by then.
+            let approvals = self.read_approvals().await;
+            let is_first = self.remotes.is_none();
+            let remotes = Box::pin(self.read_repositories(printer)).await;
             // The task of a new Application has to be read before the repository, too.
             if self
                 .list_due(done)
                 .iter()
                 .all(|name| tasks.contains_key(name))
             {
-                break (branches, definitions);
+                self.was_complete = done.is_empty() && self.busy.is_empty() && !is_first;
+                break (remotes, approvals);
             }
         };
 
-        let repository = branches.map(|branches| {
-            let subjects = &self.applications.subjects;
+        let shared = remotes.map(|remotes| {
             (
-                Siblings::new(self.client, &self.source, subjects, &branches),
-                branches,
+                Siblings::new(
+                    self.client,
+                    &self.source,
+                    &self.applications.subjects,
+                    &remotes,
+                ),
+                remotes,
             )
         });
-        let repository = repository
-            .as_ref()
-            .map(|(siblings, branches)| (&**branches, siblings));
-        let mut checks = vec![];
-        for name in self.list_due(done) {
-            let subject = &self.applications.subjects[&name];
-            let commit = self.find_commit(subject, repository, definitions.as_ref());
-            let task = tasks.remove(&name).expect("each task was read");
-            let round = task.map(|task| Round { task, commit });
+        let due = self.list_due(done);
+        self.board
+            .retain(|name, _| self.applications.subjects.contains_key(name));
+        for name in &due {
+            self.board
+                .entry(name.clone())
+                .or_insert_with(|| watch::Sender::new(Progress::Unknown))
+                .send_replace(Progress::Unknown);
+        }
 
+        let mut checks = vec![];
+        for name in due {
+            let subject = &self.applications.subjects[&name];
+            let place = self.applications.places.get(&name);
+            let view = match (
+                &shared,
+                place.and_then(|place| place.failure.as_deref()),
+                &approvals,
+            ) {
+                (Err(failure), _, _) | (_, Some(failure), _) => Err(copy_failure(failure)),
+                (_, _, Err(failure)) if subject.is_manual => Err(copy_failure(failure)),
+                (Ok((siblings, remotes)), ..) => Ok(RoundView {
+                    remotes: remotes.clone(),
+                    siblings: siblings.clone(),
+                    definitions: place.map(|place| place.head.clone()),
+                    approval: approvals
+                        .as_ref()
+                        .ok()
+                        .and_then(|approvals| approvals.get(name.as_str()))
+                        .cloned(),
+                }),
+            };
+
+            let task = tasks.remove(&name).expect("each task was read");
             let known = self
                 .idle
                 .remove(&name)
                 .filter(|follower| follower.subject() == subject);
-            checks.push((
-                known.unwrap_or_else(|| {
+            checks.push(DueCheck {
+                client: self.client.clone(),
+                follower: known.unwrap_or_else(|| {
                     TaskFollower::new(self.client, subject.clone(), &self.source)
                 }),
-                round,
-            ));
+                round: task.map(|task| Round { task, view }),
+                earlier: self.list_earlier(&name),
+                progress: self.board[&name].clone(),
+            });
             self.busy.insert(name);
         }
         checks
     }
 
     /// Takes a follower back after its check.
-    pub(super) fn end_check(&mut self, follower: TaskFollower) {
+    pub(super) fn end_check(
+        &mut self,
+        follower: TaskFollower,
+        result: &Result<HeadCheck, Failure>,
+    ) {
         let name = follower.subject().name.clone();
+        self.overview.add_check(follower.subject(), result);
+        self.waiting.remove(&name);
+        if let Ok(check) = result {
+            if check.has_new_children {
+                self.search_again(&name);
+            }
+            if check.has_new_children
+                || matches!(check.state, HeadState::AwaitsWave(std::time::Duration::MAX))
+            {
+                self.waiting.insert(name.clone());
+            }
+        }
         self.busy.remove(&name);
 
         if self.applications.subjects.contains_key(&name) {
@@ -191,97 +282,150 @@ impl<'a> Rounds<'a> {
             .collect()
     }
 
-    /// Returns the head of a task, or the check of a repository that does not answer.
-    fn find_commit(
-        &self,
-        subject: &Subject,
-        repository: Result<(&Branches, &Arc<Siblings>), &Failure>,
-        definitions: Option<&Arc<Head>>,
-    ) -> Result<NewestCommit, Box<HeadCheck>> {
-        let unreadable = |failure: &Failure| {
-            Box::new(HeadCheck::of_failure(
-                HeadState::Unreadable,
-                failure,
-                Provenance::default(),
-            ))
-        };
-        let (branches, siblings) = repository.map_err(unreadable)?;
-        // The Applications of an earlier commit may be outdated.
-        if let Some(failure) = &self.failure {
-            return Err(unreadable(failure));
-        }
-
-        let head = branches.find_head(subject.branch.as_deref());
-        Ok(NewestCommit {
-            head: head.map_err(|failure| unreadable(&failure))?,
-            definitions: definitions.cloned(),
-            siblings: siblings.clone(),
-        })
+    /// Lets the next round look for Applications among the objects of this one.
+    pub(super) fn search_again(&mut self, name: &TaskName) {
+        self.reader.children.search_again(name);
     }
 
-    /// Reads the Applications again if they have changed, and returns their commit. Does nothing without --apps.
-    async fn update_applications(
+    /// Returns the tasks that need no early check; `None` if no task does.
+    pub(super) fn list_settled(&self) -> Option<BTreeSet<TaskName>> {
+        let names = self.applications.subjects.keys();
+        names
+            .clone()
+            .any(|name| self.waiting.contains(name))
+            .then(|| {
+                names
+                    .filter(|name| !self.waiting.contains(name))
+                    .cloned()
+                    .collect()
+            })
+    }
+
+    /// Tells the server about all Applications, if something has changed.
+    pub(super) async fn report_applications(&mut self, printer: &mut Printer) {
+        if self.options.apps.is_some()
+            && self.remotes.is_some()
+            && self.failure.is_none()
+            && let Err(failure) = self
+                .overview
+                .send(self.client, &self.source, &self.applications)
+                .await
+        {
+            printer.report(FOLDER_TOPIC, &format!("error: {}", failure.message()));
+        }
+    }
+
+    fn list_earlier(&self, name: &TaskName) -> ProgressBoard {
+        let places = &self.applications.places;
+        let earlier = self.board.iter().filter(|(other, _)| {
+            places
+                .get(*other)
+                .zip(places.get(name))
+                .is_some_and(|(other, own)| other.waves.precedes(&own.waves))
+        });
+        earlier
+            .map(|(other, progress)| (other.clone(), progress.clone()))
+            .collect()
+    }
+
+    async fn read_approvals(&self) -> Result<BTreeMap<String, CommitApproval>, Failure> {
+        if !self
+            .applications
+            .subjects
+            .values()
+            .any(|subject| subject.is_manual)
+        {
+            return Ok(BTreeMap::new());
+        }
+
+        let listed = self.client.list_applications().await?;
+        Ok(listed
+            .into_iter()
+            .filter_map(|status| Some((status.report.name, status.approval?)))
+            .collect())
+    }
+
+    /// Reads the followed repository, and with --apps the Applications that it leads to.
+    pub(super) async fn read_repositories(
         &mut self,
-        branches: Result<&Branches, &Failure>,
         printer: &mut Printer,
-    ) -> Option<Arc<Head>> {
-        let folder = self.options.apps.as_deref()?;
-        let read = match branches {
-            Ok(branches) => self.read_applications(branches, folder, printer).await,
-            Err(failure) => Err(Failure::failed(failure.message()).with_summary(failure.summary())),
-        };
-        let head = match read {
-            Ok(head) => head,
-            Err(failure) => {
-                if !self.options.once {
-                    printer.report(FOLDER_TOPIC, &format!("error: {}", failure.message()));
-                }
-                self.failure = Some(failure);
-                return None;
+    ) -> Result<Arc<Remotes>, Failure> {
+        let read = Box::pin(self.read_applications(printer)).await;
+        if self.options.apps.is_some() {
+            self.failure = read.as_ref().err().map(copy_failure);
+            if let Some(failure) = &self.failure
+                && !self.options.once
+            {
+                printer.report(FOLDER_TOPIC, &format!("error: {}", failure.message()));
             }
+        }
+        read
+    }
+
+    async fn read_applications(&mut self, printer: &mut Printer) -> Result<Arc<Remotes>, Failure> {
+        let branches = Branches::read(&self.repository).await?;
+        let drops_unused = std::mem::take(&mut self.was_complete);
+        let earlier = self
+            .remotes
+            .as_ref()
+            .map_or_else(Downloads::default, |earlier| {
+                earlier.list_downloads(drops_unused)
+            });
+        let remotes = self
+            .remotes
+            .insert(Remotes::new(branches, self.options.find_branch(), earlier))
+            .clone();
+        let Some(folder) = self.options.apps.as_deref() else {
+            return Ok(remotes);
         };
 
-        self.failure = None;
-        if !self.has_reported_skips {
-            match Box::pin(self.report_skips(&head, folder, printer)).await {
+        let is_cluster_wide = match self.is_cluster_wide {
+            Some(known) => known,
+            None => *self
+                .is_cluster_wide
+                .insert(self.client.get_session().await?.cluster_wide),
+        };
+        let rules = ReadingRules {
+            own_addresses: &self.addresses,
+            allowed: &self.options.allow_repo,
+            destinations: &self.options.destination,
+            is_cluster_wide,
+        };
+        let is_first = self.reader.folder.head.is_empty();
+        let found = Box::pin(
+            self.reader
+                .read(self.client, &remotes, self.options, &rules),
+        )
+        .await?;
+
+        let known = &self.applications;
+        if is_first
+            || self.failure.is_some()
+            || found.skipped != known.skipped
+            || !found.subjects.keys().eq(known.subjects.keys())
+        {
+            self.has_reported_skips = false;
+            self.print_skips(&found, folder, printer);
+        }
+        self.idle
+            .retain(|name, _| found.subjects.contains_key(name));
+        self.applications = found;
+
+        if !self.has_reported_skips && !self.options.dry_run {
+            match Box::pin(self.report_skips(&*remotes.find_followed_head()?, folder, printer))
+                .await
+            {
                 Ok(()) => self.has_reported_skips = true,
                 Err(failure) => {
                     printer.report(FOLDER_TOPIC, &format!("error: {}", failure.message()))
                 }
             }
         }
-        Some(head)
+        Ok(remotes)
     }
 
-    async fn read_applications(
-        &mut self,
-        branches: &Branches,
-        folder: &str,
-        printer: &mut Printer,
-    ) -> Result<Arc<Head>, Failure> {
-        let head = branches.find_head(self.options.find_branch())?;
-        let known = &mut self.applications;
-        if self.failure.is_none()
-            && !known.head.is_empty()
-            && head
-                .list_equal_commits(&known.head, &known.pathspecs)
-                .await?
-                .contains(&known.head)
-        {
-            head.commit().clone_into(&mut known.head);
-            return Ok(head);
-        }
-
-        let found = Box::pin(Applications::read(
-            &head,
-            folder,
-            &self.addresses,
-            self.options,
-        ))
-        .await?;
+    fn print_skips(&self, found: &Applications, folder: &str, printer: &mut Printer) {
         printer.forget(FOLDER_TOPIC);
-        self.idle
-            .retain(|name, _| found.subjects.contains_key(name));
         for (name, skip) in &found.skipped {
             let (Skip::Idle(reason) | Skip::Unsupported(reason)) = skip;
             let label = if matches!(skip, Skip::Idle(_)) {
@@ -291,16 +435,13 @@ impl<'a> Rounds<'a> {
             };
             printer.report(name, &format!("{label}: {name}: skipped: {reason}"));
         }
+
         if found.subjects.is_empty() && !self.options.once {
             printer.report(
                 FOLDER_TOPIC,
                 &format!("error: {folder} has no Application that can be followed"),
             );
         }
-
-        *known = found;
-        self.has_reported_skips = false;
-        Ok(head)
     }
 
     /// Reports for each task that has lost its Application why, and that no further check follows.
@@ -311,11 +452,9 @@ impl<'a> Rounds<'a> {
         printer: &mut Printer,
     ) -> CommandResult {
         let Applications {
-            subjects,
-            skipped,
-            pathspecs,
-            ..
+            subjects, skipped, ..
         } = &self.applications;
+        let pathspecs = &self.reader.folder.pathspecs;
         for followed in self.client.list_follows().await? {
             let earlier = followed.status.report;
             if (&earlier.repository, &earlier.apps) != (&self.source.repository, &self.source.apps)
@@ -343,9 +482,10 @@ impl<'a> Rounds<'a> {
                     format!(
                         "{folder} no longer has a valid Application of this name; the task stays as it is"
                     ),
-                    skipped
-                        .keys()
-                        .any(|file| crate::sources::has_known_name(file.as_ref())),
+                    skipped.keys().any(|file| {
+                        crate::sources::has_known_name(file.as_ref())
+                            || file.starts_with("ApplicationSet/")
+                    }),
                 ),
             };
             let problem = shorten_text(&problem);
@@ -381,13 +521,23 @@ impl<'a> Rounds<'a> {
     }
 }
 
-pub(super) async fn run_check(
-    (mut follower, round): DueCheck,
-) -> (TaskFollower, Result<HeadCheck, Failure>) {
+pub(super) async fn run_check(due: DueCheck) -> (TaskFollower, Result<HeadCheck, Failure>) {
+    let DueCheck {
+        client,
+        mut follower,
+        round,
+        earlier,
+        progress,
+    } = due;
     let result = match round {
-        Ok(round) => Box::pin(follower.check(round)).await,
+        Ok(round) => {
+            let earlier_wave = find_unfinished(&client, &earlier).await;
+            Box::pin(follower.check(round, earlier_wave)).await
+        }
         Err(failure) => Err(failure),
     };
+
+    progress.send_replace(Progress::of_check(&result));
     (follower, result)
 }
 

@@ -16,16 +16,14 @@ use tokio::sync::OnceCell;
 
 use super::{
     address::Address,
-    branches::Branches,
-    checkout::Checkout,
     decision::{find_fate, find_last_followed},
     fingerprint::Fingerprint,
     hand_over::{ObjectName, list_objects},
-    inputs::provide_inputs,
     render::render_upload,
     snapshot::Head,
     subject::Subject,
 };
+use super::{remotes::Remotes, sources::SourceFiles};
 
 /// Maximum number of tasks that are read or rendered at the same time.
 const CONCURRENT_READS: usize = 4;
@@ -39,7 +37,7 @@ pub(super) struct Siblings {
     source: FollowReport,
     /// Tasks of this command.
     subjects: Arc<BTreeMap<TaskName, Subject>>,
-    branches: Arc<Branches>,
+    remotes: Arc<Remotes>,
     all: OnceCell<Vec<Sibling>>,
 }
 
@@ -48,6 +46,7 @@ struct Sibling {
     /// False for the task of another follower, whose options are unknown.
     is_own: bool,
     head: Arc<Head>,
+    remotes: Arc<Remotes>,
     /// The task and its last report, unless it does not exist yet.
     followed: Option<(TaskStatus, FollowStatus)>,
     /// `None` if it already has the objects of its newest commit.
@@ -67,13 +66,13 @@ impl Siblings {
         client: &Client,
         source: &FollowReport,
         subjects: &Arc<BTreeMap<TaskName, Subject>>,
-        branches: &Arc<Branches>,
+        remotes: &Arc<Remotes>,
     ) -> Arc<Self> {
         Arc::new(Self {
             client: client.clone(),
             source: source.clone(),
             subjects: subjects.clone(),
-            branches: branches.clone(),
+            remotes: remotes.clone(),
             all: OnceCell::new(),
         })
     }
@@ -154,22 +153,27 @@ impl Siblings {
             // An Application with an error may come back.
             let has_lost_application =
                 !report.apps.is_empty() && report.apps == self.source.apps && !report.refused;
-            if !has_lost_application && !subjects.contains_key(name) {
+            if !has_lost_application && report.source.is_empty() && !subjects.contains_key(name) {
                 subjects.insert(name.clone(), Subject::from_report(name, report));
             }
         }
 
         // A branch that does not exist has no objects.
-        let siblings = subjects.into_values().filter_map(|subject| {
-            Some(Sibling {
-                is_own: self.subjects.contains_key(&subject.name),
-                head: self.branches.find_head(subject.branch.as_deref()).ok()?,
-                followed: followed.remove(&subject.name),
-                pending: OnceCell::new(),
-                subject,
-            })
-        });
-        Ok(siblings.collect())
+
+        let mut siblings = vec![];
+        for subject in subjects.into_values() {
+            if let Ok(head) = self.remotes.find_main_head(&subject).await {
+                siblings.push(Sibling {
+                    is_own: self.subjects.contains_key(&subject.name),
+                    head,
+                    remotes: self.remotes.clone(),
+                    followed: followed.remove(&subject.name),
+                    pending: OnceCell::new(),
+                    subject,
+                });
+            }
+        }
+        Ok(siblings)
     }
 }
 
@@ -218,7 +222,12 @@ impl Sibling {
     }
 
     async fn read_pending(&self, client: &Client) -> Result<Option<PendingObjects>, Failure> {
-        let healthy = self.find_healthy_revision(client);
+        // A task whose chart cannot be downloaded takes nothing.
+        let Ok(versions) = self.remotes.find_versions(&self.subject).await else {
+            return Ok(None);
+        };
+        let healthy =
+            self.find_healthy_revision(&self.subject.take_fingerprint(&versions, client.token()));
         let is_reported = self.followed.as_ref().is_some_and(|(_, status)| {
             status.report.commit == self.head.commit() && status.report.problem.is_empty()
         });
@@ -226,9 +235,9 @@ impl Sibling {
             return Ok(None);
         }
 
-        let mut checkout = Checkout::new(self.head.read_snapshot().await?)?;
-        let inputs = Box::pin(provide_inputs(&mut checkout, &self.subject)).await;
-        let pathspecs = checkout.list_pathspecs();
+        let mut files = SourceFiles::new(&versions).await?;
+        let inputs = Box::pin(files.provide(&self.subject, &versions)).await;
+        let pathspecs = files.main.list_pathspecs();
         if let Some(healthy) = healthy
             && self.has_files_of(&healthy.head, &pathspecs).await?
         {
@@ -242,17 +251,11 @@ impl Sibling {
         };
         // Its own follower reports the errors.
         if let Ok(inputs) = inputs
-            && let Ok((upload, _)) = Box::pin(render_upload(
-                client,
-                &self.subject,
-                &checkout,
-                &inputs,
-                None,
-            ))
-            .await
+            && let Ok(super::render::Rendering { upload, .. }) =
+                Box::pin(render_upload(client, &self.subject, &inputs, None)).await
         {
             let mut files = upload.files.iter();
-            pending.is_complete = (self.is_own || inputs.charts.is_empty())
+            pending.is_complete = (self.is_own || inputs.iter().all(|one| one.charts.is_empty()))
                 && files.all(|file| manifests::parse_objects(file).is_complete);
             pending.objects = list_objects(&upload);
         }
@@ -271,13 +274,10 @@ impl Sibling {
     }
 
     /// Returns the fingerprint of the last followed revision if it runs, and was made from today's Application.
-    fn find_healthy_revision(&self, client: &Client) -> Option<Fingerprint> {
+    fn find_healthy_revision(&self, own: &Fingerprint) -> Option<Fingerprint> {
         let (task, _) = self.followed.as_ref()?;
         let revision = find_last_followed(task)?;
         let sent = Fingerprint::read(revision);
-        let own = self
-            .subject
-            .take_fingerprint(self.head.commit(), client.token());
 
         let is_healthy =
             find_fate(task, revision).is_ok_and(|running| running.state == State::Done);

@@ -168,6 +168,24 @@ impl Head {
             .is_ok())
     }
 
+    /// Returns this commit, or an earlier one of its branch; `None` if the branch does not have it.
+    pub(super) async fn find_ancestor(
+        self: &Arc<Self>,
+        commit: &str,
+    ) -> Result<Option<Arc<Self>>, Failure> {
+        if commit == self.commit() {
+            return Ok(Some(self.clone()));
+        }
+
+        self.repository.fetch_history(&self.reference).await?;
+        let is_ancestor = self
+            .repository
+            .read(&["merge-base", "--is-ancestor", commit, self.commit()])
+            .await
+            .is_ok();
+        Ok(is_ancestor.then(|| Self::new(&self.repository, self.reference.go_back_to(commit))))
+    }
+
     async fn read_matching(
         &self,
         command: &[&str],

@@ -1,24 +1,25 @@
-//! The source of one followed task, and the options of its revisions.
+//! The sources of one followed task, and the options of its revisions.
 
 use std::fs;
 
+use cli_base::failure::Failure;
 use client::RevisionOptions;
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
-use task_model::{TaskName, api::FollowReport};
+use sha2::{Digest, Sha256};
+use task_model::{TaskName, api::FollowReport, provenance::shorten_text};
 
-use super::fingerprint::Fingerprint;
+use super::{address::Address, fingerprint::Fingerprint, remotes::Versions};
 use crate::{
-    argo::{Application, ObjectRules, Pruning},
+    argo::{Application, GitRevision, ObjectRules, Origin, Pruning, Source},
     options::{ChartOptions, FollowOptions},
 };
 
-/// A task with its source. The options of the command define it, or an Application does.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A task with its sources. The options of the command define it, or an Application does.
+#[derive(Debug, Clone, PartialEq)]
 pub(super) struct Subject {
     pub name: TaskName,
-    /// `None` for the default branch.
-    pub branch: Option<String>,
+    pub sources: Vec<Source>,
+    /// Path of the first source that has objects, or the name of its chart.
     pub path: String,
     pub recursive: bool,
     pub repair: bool,
@@ -26,54 +27,84 @@ pub(super) struct Subject {
     pub adopts: bool,
     pub chart: ChartOptions,
     pub options: RevisionOptions,
-    /// `source` of the Application; null without one.
-    pub source: Value,
-    /// Pathspecs of the files that define the Application; empty without one.
+    /// Patterns of `--allow-repo`.
+    pub allowed: Vec<String>,
+    /// Name of the Application; `None` without one.
+    pub application: Option<String>,
+    /// Pathspecs of the files that define the Application.
     pub definition: Vec<String>,
+    pub managed_namespace: Option<Value>,
     pub rules: ObjectRules,
     /// True if the command confirms the prune that the Application lets wait for a confirmation.
     pub confirms_prune: bool,
+    /// True if each change needs an approval.
+    pub is_manual: bool,
+    /// True if the Applications among its objects are followed.
+    pub has_children: bool,
 }
 
 impl Subject {
-    pub(super) fn from_options(name: &TaskName, command: &FollowOptions) -> Self {
+    fn new(name: &TaskName, sources: Vec<Source>) -> Self {
+        let path = sources.iter().find_map(|source| match &source.origin {
+            Origin::Git { path, .. } => path.clone(),
+            Origin::Chart(chart) => Some(shorten_text(&chart.name)),
+        });
+
+        Self {
+            name: name.clone(),
+            sources,
+            path: path.unwrap_or_else(|| ".".to_owned()),
+            recursive: false,
+            repair: false,
+            adopts: false,
+            chart: ChartOptions::default(),
+            options: RevisionOptions::default(),
+            allowed: vec![],
+            application: None,
+            definition: vec![],
+            managed_namespace: None,
+            rules: ObjectRules::default(),
+            confirms_prune: false,
+            is_manual: false,
+            has_children: false,
+        }
+    }
+
+    fn with_options(self, command: &FollowOptions) -> Self {
         let options = RevisionOptions {
             delete_after: command.delete_after.clone(),
             namespace: command.chart.namespace.clone(),
             undo_edits: command.repair,
             ..command.revision_options.clone().into()
         };
+
         Self {
-            name: name.clone(),
-            branch: command.find_branch().map(str::to_owned),
-            path: command.path.clone(),
-            recursive: command.recursive,
             repair: command.repair,
-            adopts: command.adopt.contains(name),
+            adopts: command.adopt.contains(&self.name),
             chart: command.chart.clone(),
             options,
-            source: Value::Null,
-            definition: vec![],
-            rules: ObjectRules::default(),
-            confirms_prune: false,
+            allowed: command.allow_repo.clone(),
+            ..self
         }
+    }
+
+    pub(super) fn from_options(name: &TaskName, command: &FollowOptions) -> Result<Self, Failure> {
+        let origin = match command.chart.find_reference()? {
+            Some(chart) => Origin::Chart(chart),
+            None => build_origin(command.find_branch(), &command.path),
+        };
+        Ok(Self {
+            recursive: command.recursive,
+            ..Self::new(name, vec![Source::new(origin)]).with_options(command)
+        })
     }
 
     /// Returns the task of another follower, as far as its report shows.
     pub(super) fn from_report(name: &TaskName, report: &FollowReport) -> Self {
+        let branch = (!report.branch.is_empty()).then_some(report.branch.as_str());
         Self {
-            name: name.clone(),
-            branch: (!report.branch.is_empty()).then(|| report.branch.clone()),
-            path: report.path.clone(),
             recursive: true,
-            repair: false,
-            adopts: false,
-            chart: ChartOptions::default(),
-            options: RevisionOptions::default(),
-            source: Value::Null,
-            definition: vec![],
-            rules: ObjectRules::default(),
-            confirms_prune: false,
+            ..Self::new(name, vec![Source::new(build_origin(branch, &report.path))])
         }
     }
 
@@ -84,18 +115,19 @@ impl Subject {
     ) -> Self {
         let Application {
             name,
-            branch,
-            path,
+            task,
+            sources,
             namespace,
+            managed_namespace,
             target,
+            is_manual,
             repair,
-            source,
             pruning,
             keeps_objects,
             rules,
         } = application;
-        let mut subject = Self::from_options(&name, command);
 
+        let mut subject = Self::new(&task, sources).with_options(command);
         subject.repair |= repair;
         subject.options.undo_edits = subject.repair;
         subject.options.target = target.or(subject.options.target);
@@ -103,20 +135,60 @@ impl Subject {
         subject.options.no_prune = (pruning != Pruning::Always).then_some(true);
         subject.options.keep_objects = keeps_objects;
         subject.chart.namespace = namespace;
+
         Self {
-            branch,
-            path,
-            recursive: false,
-            source,
+            application: Some(name),
             definition,
+            managed_namespace,
             rules,
             confirms_prune: pruning == Pruning::Confirmed && subject.options.confirm_prune,
+            is_manual,
             ..subject
         }
     }
 
     pub(super) fn has_application(&self) -> bool {
-        !self.definition.is_empty()
+        self.application.is_some()
+    }
+
+    /// Returns the first source in Git, whose history decides which commit has changed the task.
+    pub(super) fn find_main_revision(&self) -> Option<&GitRevision> {
+        self.sources.iter().find_map(|source| match &source.origin {
+            Origin::Git { revision, .. } => Some(revision),
+            Origin::Chart(_) => None,
+        })
+    }
+
+    /// Returns true if one of its sources is not in the followed repository.
+    pub(super) fn has_outside_source(&self) -> bool {
+        self.sources.iter().any(|source| !matches!(&source.origin, Origin::Git { revision, .. } if revision.repository.is_none()))
+    }
+
+    /// Describes its sources; empty if that is one path of the followed repository, whose address is `followed`.
+    pub(super) fn describe_sources(&self, followed: &str) -> String {
+        if self.sources.len() == 1 && !self.has_outside_source() {
+            return String::new();
+        }
+
+        let described = self.sources.iter().map(|source| match &source.origin {
+            Origin::Chart(chart) => chart.to_string(),
+            Origin::Git { revision, path } => {
+                let repository = revision
+                    .repository
+                    .clone()
+                    .map_or(followed.to_owned(), |other| Address(other).describe());
+                let name = revision
+                    .name
+                    .as_ref()
+                    .map(|name| format!(" at {name}"))
+                    .unwrap_or_default();
+                format!(
+                    "{} in {repository}{name}",
+                    path.as_deref().unwrap_or("values")
+                )
+            }
+        });
+        shorten_text(&described.collect::<Vec<_>>().join("; "))
     }
 
     /// Returns the options without those that only new files can have.
@@ -129,8 +201,8 @@ impl Subject {
         }
     }
 
-    /// Returns the fingerprint of a revision from this head. `token` is that of the follower.
-    pub(super) fn take_fingerprint(&self, head: &str, token: Option<&str>) -> Fingerprint {
+    /// Returns the fingerprint of a revision from these versions. `token` is that of the follower.
+    pub(super) fn take_fingerprint(&self, versions: &Versions, token: Option<&str>) -> Fingerprint {
         let ChartOptions {
             values,
             set,
@@ -155,22 +227,14 @@ impl Subject {
             parts.push(token.unwrap_or_default().as_bytes().to_vec());
         }
 
-        let mut definition = vec![json!([self.source, namespace]).to_string().into_bytes()];
-        if self.rules.changes_objects() {
-            definition.push(json!(self.rules).to_string().into_bytes());
-        }
         let options = RevisionOptions {
             namespace: None,
             ..self.options.clone()
         };
         Fingerprint {
             values: Some(hash_parts(&parts)),
-            definition: if self.has_application() {
-                hash_parts(&definition)
-            } else {
-                String::new()
-            },
-            head: head.to_owned(),
+            definition: self.hash_definition(versions),
+            head: versions.head.commit().to_owned(),
             files: String::new(),
             options: options
                 .revision_query()
@@ -178,6 +242,39 @@ impl Subject {
                 .map(|(key, value)| format!("{key}={value}"))
                 .collect(),
         }
+    }
+
+    /// Returns the hash of the Application and of the sources besides the head; empty without either.
+    pub(super) fn hash_definition(&self, versions: &Versions) -> String {
+        let is_plain = self.sources.len() == 1 && !self.has_outside_source();
+        if is_plain && !self.has_application() {
+            return String::new();
+        }
+
+        let mut parts = vec![json!([self.sources[0].settings, self.chart.namespace])];
+        if self.rules.changes_objects() {
+            parts.push(json!(self.rules));
+        }
+        if !is_plain {
+            parts.push(json!([self.sources, versions.list_pins()]));
+        }
+        parts.extend(self.managed_namespace.clone());
+        hash_parts(
+            &parts
+                .iter()
+                .map(|part| part.to_string().into_bytes())
+                .collect::<Vec<_>>(),
+        )
+    }
+}
+
+fn build_origin(branch: Option<&str>, path: &str) -> Origin {
+    Origin::Git {
+        revision: GitRevision {
+            repository: None,
+            name: branch.map(str::to_owned),
+        },
+        path: Some(path.to_owned()),
     }
 }
 

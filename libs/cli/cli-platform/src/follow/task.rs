@@ -1,5 +1,7 @@
 //! Follows a repository for one task: checks the newest commit, repairs the task, and reports to the server.
 
+use std::sync::Arc;
+
 use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, ui::escape_controls};
 use client::Client;
 use jiff::Timestamp;
@@ -21,13 +23,23 @@ use super::{
     snapshot::Head,
     subject::Subject,
 };
+use super::{approval::find_approved_head, remotes::Remotes, waves::EarlierWave};
 
 /// What a check begins with.
 pub(super) struct Round {
     /// The task as it was before the repository was read.
     pub task: Option<TaskStatus>,
-    /// Newest commit of the task's branch, or the check of a repository that does not answer.
-    pub commit: Result<NewestCommit, Box<HeadCheck>>,
+    /// The repositories, or why the followed one or the task's Application cannot be read.
+    pub view: Result<RoundView, Failure>,
+}
+
+/// What a round knows about the repositories.
+pub(super) struct RoundView {
+    pub remotes: Arc<Remotes>,
+    pub siblings: Arc<Siblings>,
+    /// Commit with the file of the Application.
+    pub definitions: Option<Arc<Head>>,
+    pub approval: Option<task_model::api::CommitApproval>,
 }
 
 /// Follower of one task.
@@ -41,10 +53,14 @@ pub(super) struct TaskFollower {
 impl TaskFollower {
     /// `command` has the parts of the report that all tasks of the command share.
     pub(super) fn new(client: &Client, subject: Subject, command: &FollowReport) -> Self {
-        let branch = shorten_text(subject.branch.as_deref().unwrap_or_default());
+        let branch = subject
+            .find_main_revision()
+            .and_then(|revision| revision.name.as_deref());
+        let branch = shorten_text(branch.unwrap_or_default());
         let source = FollowReport {
             branch,
             path: subject.path.clone(),
+            source: subject.describe_sources(&command.repository),
             ..command.clone()
         };
         Self {
@@ -58,25 +74,112 @@ impl TaskFollower {
         &self.head.subject
     }
 
-    pub(super) async fn check(&mut self, round: Round) -> Result<HeadCheck, Failure> {
-        let Round { task, commit } = round;
+    /// Finds the versions that the task should have: the newest ones, or those that somebody has approved.
+    async fn find_commit(
+        &self,
+        view: RoundView,
+        earlier_wave: Option<EarlierWave>,
+    ) -> Result<(NewestCommit, bool), Failure> {
+        let RoundView {
+            remotes,
+            siblings,
+            definitions,
+            approval,
+        } = view;
+        let versions = remotes.find_versions(self.subject()).await?;
+        let has_repository = !self.source.repository.is_empty();
+        let mut commit = NewestCommit {
+            versions,
+            is_approved: false,
+            earlier_wave,
+            has_repository,
+            definitions,
+            siblings,
+        };
+
+        let Some(approval) = approval else {
+            return Ok((commit, false));
+        };
+        let Some(approved) = find_approved_head(self.subject(), &commit, &approval).await? else {
+            return Ok((commit, false));
+        };
+
+        let is_earlier = approved.commit() != commit.versions.head.commit();
+        commit.versions.head = approved;
+        commit.is_approved = true;
+        Ok((commit, is_earlier))
+    }
+
+    pub(super) async fn check(
+        &mut self,
+        round: Round,
+        earlier_wave: Option<EarlierWave>,
+    ) -> Result<HeadCheck, Failure> {
+        let Round { task, view } = round;
+        let approval = view.as_ref().ok().and_then(|view| view.approval.clone());
+        let found = match view {
+            Ok(view) => Box::pin(self.find_commit(view, earlier_wave)).await,
+            Err(failure) => Err(failure),
+        };
+        let is_for_earlier_commit = found.as_ref().is_ok_and(|(_, is_earlier)| *is_earlier);
+        let commit = found.map(|(commit, _)| commit);
+
+        let mut check = Box::pin(self.check_commit(task, &commit)).await?;
+        check.is_for_earlier_commit = is_for_earlier_commit;
+
+        // An approval counts once. One that has released nothing must not release a later change.
+        let has_result = matches!(
+            check.state,
+            HeadState::Current(_) | HeadState::Held(_) | HeadState::Behind { .. }
+        );
+        if let Some(approval) = approval
+            && has_result
+        {
+            self.client
+                .remove_approval(self.subject().name.as_str(), &approval.commit)
+                .await?;
+            if matches!(check.state, HeadState::Behind { .. }) {
+                let approved = task_model::provenance::shorten_commit(&approval.commit);
+                let note = format!(
+                    "the approval of {approved} is void, because the branch lacks that commit or the Application has changed"
+                );
+                check.detail = format!("{note}; {}", check.detail);
+                check.summary.clone_from(&check.detail);
+            }
+        }
+        Ok(check)
+    }
+
+    async fn check_commit(
+        &mut self,
+        task: Option<TaskStatus>,
+        commit: &Result<NewestCommit, Failure>,
+    ) -> Result<HeadCheck, Failure> {
         let live = task.as_ref().filter(|task| !task.state.is_deletion());
-        let head = commit.as_ref().ok().map(|commit| &*commit.head);
+        let head = commit.as_ref().ok().map(|commit| &*commit.versions.head);
         let siblings = commit.as_ref().ok().map(|commit| &*commit.siblings);
         let is_recorded_source = match live {
             Some(task) => self.check_source(task, head).await?,
             None => false,
         };
 
-        let mut check = match &commit {
+        let mut check = match commit {
             Ok(commit) => Box::pin(self.head.follow_head(task.as_ref(), commit)).await?,
-            Err(unreadable) => (**unreadable).clone(),
+            Err(failure) => {
+                HeadCheck::of_failure(HeadState::Unreadable, failure, Provenance::default())
+            }
         };
         let repeated = match live {
             Some(task) => Box::pin(self.repeat_revision(task, siblings, &mut check)).await,
             None => Ok(()),
         };
 
+        if let Ok(commit) = commit
+            && !commit.has_repository
+        {
+            // The digest of the chart identifies what was checked.
+            check.head = commit.versions.list_pins().concat();
+        }
         let mut report = self.create_report(&check);
         if let Err(failure) = &repeated
             && report.problem.is_empty()
@@ -87,7 +190,11 @@ impl TaskFollower {
         let is_reported = is_recorded_source
             || matches!(
                 check.state,
-                HeadState::Current(_) | HeadState::Held(_) | HeadState::Blocked(_)
+                HeadState::Current(_)
+                    | HeadState::Held(_)
+                    | HeadState::Blocked(_)
+                    | HeadState::AwaitsWave(_)
+                    | HeadState::Behind { .. }
             );
         if is_reported
             && let Some(id) = check
@@ -226,6 +333,8 @@ impl TaskFollower {
             HeadState::Current(_) | HeadState::Contended => "",
             HeadState::Held(_)
             | HeadState::Blocked(_)
+            | HeadState::AwaitsWave(_)
+            | HeadState::Behind { .. }
             | HeadState::Refused
             | HeadState::Unreadable => &check.summary,
         };
@@ -256,7 +365,7 @@ fn require_stopped(task: &TaskStatus, other: &FollowStatus) -> CommandResult {
         return Ok(());
     }
 
-    let branch = if other.report.branch.is_empty() {
+    let branch = if other.report.branch.is_empty() && other.report.source.is_empty() {
         ", default branch"
     } else {
         ""

@@ -117,10 +117,16 @@ pub struct TenantOptions {
     /// Allow a kind that tasks cannot contain by default, for example jobsets.jobset.x-k8s.io; may be repeated, `none`
     /// withdraws all.
     ///
-    /// The cluster has to serve the kind, and the tenant's namespaces have to enforce Pod Security, because Marea does
-    /// not see the pods of such kinds.
+    /// The cluster has to serve the kind. If the tenant's account may not write it yet, or its namespaces do not enforce
+    /// its Pod Security Standard, the command changes that with your kubectl.
     #[arg(long = "allow-kind", value_name = "NAME")]
     pub allow_kinds: Vec<ResourceName>,
+    /// Let the tenant apply every kind, in every namespace except Marea's own; `--cluster-wide=false` withdraws that.
+    ///
+    /// This makes the tenant the cluster's administrator. An operator first has to grant the account for it, with
+    /// `kubectl apply -k k8s/tenants/cluster-wide`.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub cluster_wide: Option<bool>,
     /// Domain that hosts of the tenant's Ingresses may end in; may be repeated, `''` withdraws all.
     #[arg(long = "domain", value_name = "DOMAIN")]
     pub domains: Vec<String>,

@@ -9,10 +9,21 @@ use task_model::{
     Revision, TaskName, Tenant, access::Policy, provenance::MAX_PROVENANCE_BYTES, text::join_lines,
 };
 
+use crate::rendering::repository::{ChartReference, PulledChart};
+
 /// Options that Helm gets for a chart. The namespace also applies to other manifests.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Charts and namespace")]
 pub struct ChartOptions {
+    /// Chart to download with your Helm and its logins: a name in --repo, or oci://HOST/PATH.
+    #[arg(long = "chart", value_name = "NAME")]
+    pub chart_name: Option<String>,
+    /// Address of the repository that has --chart.
+    #[arg(long, value_name = "URL", requires = "chart_name")]
+    pub repo: Option<String>,
+    /// Version of --chart, or a range such as '1.*' or '>=1.2 <2' [default: the newest stable one].
+    #[arg(long, value_name = "RANGE", requires = "chart_name")]
+    pub chart_version: Option<String>,
     /// File with values for the chart; may be repeated.
     #[arg(long, value_name = "FILE")]
     pub values: Vec<PathBuf>,
@@ -22,12 +33,37 @@ pub struct ChartOptions {
     /// Namespace of the objects that name none, and value of .Release.Namespace [default: the tenant's first one].
     #[arg(long, value_name = "NAME", value_parser = parse_namespace)]
     pub namespace: Option<String>,
-    /// Apply a chart although the cluster lacks the CustomResourceDefinitions in its folders `crds`.
+    /// Ignore the CustomResourceDefinitions in the chart's folders `crds`.
     #[arg(long)]
     pub skip_crds: bool,
 }
 
 impl ChartOptions {
+    /// Returns the chart of `--chart`.
+    pub fn find_reference(&self) -> Result<Option<ChartReference>, cli_base::failure::Failure> {
+        let parse = |name: &String| {
+            ChartReference::parse(name, self.repo.as_deref(), self.chart_version.as_deref())
+        };
+        self.chart_name
+            .as_ref()
+            .map(parse)
+            .transpose()
+            .map_err(cli_base::failure::Failure::usage)
+    }
+
+    /// Downloads the chart of `--chart`, and adds its folder to the `files`. The folder goes with the result.
+    pub async fn pull_into(
+        &self,
+        files: &mut Vec<PathBuf>,
+    ) -> Result<Option<PulledChart>, cli_base::failure::Failure> {
+        let Some(reference) = self.find_reference()? else {
+            return Ok(None);
+        };
+
+        let pulled = Box::pin(reference.pull()).await?;
+        files.push(pulled.path.clone());
+        Ok(Some(pulled))
+    }
     /// Returns a tenant for checks on this computer whose objects go to the namespace of these options.
     pub fn place_tenant(&self, tenant: Tenant) -> Tenant {
         match &self.namespace {
@@ -106,7 +142,7 @@ pub struct ApplyOptions {
     #[arg(
         long = "filename",
         short = 'f',
-        required = true,
+        required_unless_present = "chart_name",
         value_name = "DIR|FILE|-"
     )]
     pub files: Vec<PathBuf>,
@@ -169,7 +205,7 @@ pub struct DiffOptions {
         long = "filename",
         short = 'f',
         value_name = "DIR|FILE|-",
-        required_unless_present = "revision",
+        required_unless_present_any = ["revision", "chart_name"],
         conflicts_with = "revision"
     )]
     pub files: Vec<PathBuf>,
@@ -222,8 +258,11 @@ pub struct RevertOptions {
 #[derive(Debug, Args)]
 pub struct CheckOptions {
     /// Files, folders, a chart, overlays, or `-` for stdin.
-    #[arg(required = true, value_name = "FILE|DIR|-")]
+    #[arg(required_unless_present = "chart_name", value_name = "FILE|DIR|-")]
     pub files: Vec<PathBuf>,
+    /// Check for a tenant that may apply every kind. Custom kinds that the files do not define count as namespaced.
+    #[arg(long)]
+    pub cluster_wide: bool,
     /// Has no effect. Lets `check` take the arguments of `apply`, which requires -f before each file.
     #[arg(short = 'f', hide = true, action = clap::ArgAction::Count)]
     pub file_flags: u8,
@@ -321,6 +360,9 @@ fn parse_job(text: &str) -> Result<String, &'static str> {
 pub struct ApproveOptions {
     /// Full name or id of the task.
     pub task: String,
+    /// Release this commit of an Application without automated sync, instead of approving a canary.
+    #[arg(long, value_name = "ID", conflicts_with = "revision")]
+    pub commit: Option<String>,
     /// Approve only this revision [default: the one in progress].
     #[arg(long, value_name = "N", value_parser = parse_number::<Revision>)]
     pub revision: Option<Revision>,

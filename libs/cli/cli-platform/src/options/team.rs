@@ -29,9 +29,12 @@ pub struct HistoryOptions {
 #[derive(Debug, Args)]
 pub struct FollowOptions {
     /// Address or folder of a Git repository, as for `git clone`.
-    pub repository: String,
+    ///
+    /// With --chart, only the files of --values come from it, and it may be left out.
+    #[arg(required_unless_present = "chart_name")]
+    pub repository: Option<String>,
     /// File, folder, chart or overlay in the repository. Relative paths of --values also begin at its top.
-    #[arg(long, default_value = ".", value_parser = parse_inner_path)]
+    #[arg(long, default_value = ".", value_parser = parse_inner_path, conflicts_with = "chart_name")]
     pub path: String,
     /// Name of the task.
     #[arg(long, required_unless_present = "apps")]
@@ -42,7 +45,19 @@ pub struct FollowOptions {
     /// Let the Application of this name continue an existing task from another source; may be repeated.
     #[arg(long, value_name = "NAME", requires = "apps", conflicts_with = "name")]
     pub adopt: Vec<TaskName>,
-    /// Branch or tag to follow; with --apps, the one with that folder [default: the repository's own branch].
+    /// Let Applications use this Git repository, chart repository or registry; may be repeated.
+    ///
+    /// A pattern covers everything below it, and `*` stands for any text: 'https://github.com/acme', '*.github.io'. Only
+    /// a pattern that begins with file:// covers folders of this computer.
+    #[arg(long, value_name = "PATTERN")]
+    pub allow_repo: Vec<String>,
+    /// Send Applications for the cluster of this name or address to a --target, or to `default`; may be repeated.
+    #[arg(long, value_name = "NAME=TARGET", value_parser = parse_destination, requires = "apps", conflicts_with = "name")]
+    pub destination: Vec<(String, String)>,
+    /// Print whether Marea can carry each Application, and change nothing. The exit code is 1 unless it can carry all.
+    #[arg(long, requires = "apps", conflicts_with_all = ["name", "wait"])]
+    pub dry_run: bool,
+    /// Branch, tag or commit id to follow; with --apps, the one with that folder [default: the repository's own branch].
     #[arg(long)]
     pub branch: Option<String>,
     /// Time between two checks, of 1s to 24h.
@@ -101,6 +116,14 @@ pub fn parse_inner_path(text: &str) -> Result<String, String> {
     } else {
         parts.display().to_string()
     })
+}
+
+fn parse_destination(text: &str) -> Result<(String, String), &'static str> {
+    let (name, target) = text
+        .rsplit_once('=')
+        .filter(|(name, _)| !name.is_empty())
+        .ok_or("expected NAME=TARGET, for example pro=default")?;
+    Ok((name.to_owned(), target.to_owned()))
 }
 
 fn parse_pause(text: &str) -> Result<Duration, String> {

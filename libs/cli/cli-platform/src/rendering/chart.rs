@@ -5,12 +5,11 @@ use std::path::Path;
 use cli_base::failure::Failure;
 use manifests::StandIn;
 use serde_json::Value;
-use task_model::Problem;
 
 use super::{
     Pass, ProgramOutput, RenderedFile, add_document,
     chart_copy::{ChartCopy, is_archive},
-    definitions::{is_definition_file, require_definitions},
+    definitions::{DefinitionRule, is_definition_file, list_resources, select_definitions},
     helm::{Release, list_cluster_options, prepare_without_cluster},
     parse_documents, read_main_file,
     values::ChartValues,
@@ -67,7 +66,7 @@ pub(super) async fn render_chart(
 
     let folder = copy.as_ref().map_or(chart, ChartCopy::path);
     output.files = match (
-        run_helm(chart, folder, &own, values, pass).await,
+        Box::pin(run_with_definitions(chart, folder, &own, values, pass)).await,
         &usage.pointer,
     ) {
         (Err(failure), Some(pointer)) => {
@@ -81,21 +80,78 @@ pub(super) async fn render_chart(
         .files
         .extract_if(.., |file| is_definition_file(&file.name))
         .collect();
-    match (definitions.first(), release.cluster) {
-        (None, _) => {}
-        (Some(_), Some(cluster)) => {
-            require_definitions(chart, &definitions, cluster.read_capabilities().await?)?
-        }
-        (Some(first), None) => {
-            let text = "no task may contain CustomResourceDefinitions, so `apply` refuses the chart until an operator \
-                        has installed them";
-            output.warnings.push(Problem {
-                file: first.path.display().to_string(),
-                ..Problem::warning("crds_left_out", text)
-            });
-        }
-    }
+    let capabilities = match release.cluster {
+        Some(cluster) if !definitions.is_empty() => Some(cluster.read_capabilities().await?),
+        _ => None,
+    };
+    output.definitions = select_definitions(
+        chart,
+        definitions,
+        release.definitions,
+        capabilities,
+        &mut output.warnings,
+    )?;
     Ok(output)
+}
+
+/// Renders the chart for a cluster that has the chart's own definitions, as `helm install` does with the folders `crds`.
+async fn run_with_definitions(
+    chart: &Path,
+    folder: &Path,
+    release: &Release<'_>,
+    values: &ChartValues,
+    pass: Pass,
+) -> Result<Vec<RenderedFile>, Failure> {
+    let rendered = run_helm(chart, folder, release, values, pass).await;
+    let (Some(cluster), Pass::First, false) = (
+        release.cluster,
+        pass,
+        matches!(release.definitions, DefinitionRule::Require),
+    ) else {
+        return rendered;
+    };
+
+    let parse = |files: &[RenderedFile], are_definitions| -> Vec<Value> {
+        let wanted = files
+            .iter()
+            .filter(|file| is_definition_file(&file.name) == are_definitions);
+        wanted
+            .flat_map(|file| parse_documents(&file.content))
+            .collect()
+    };
+    let resources = match &rendered {
+        Ok(_) if release.is_upgrade => vec![],
+        Ok(files) => list_resources(&parse(files, true)),
+        // Helm refuses objects of unknown kinds, also if a template defines them.
+        Err(_) => {
+            let files = run_helm(
+                chart,
+                folder,
+                &Release {
+                    cluster: None,
+                    ..*release
+                },
+                values,
+                pass,
+            )
+            .await
+            .unwrap_or_default();
+            let objects = parse(&files, false);
+            let mut used = list_resources(&objects);
+            used.retain(|(api_version, resource)| {
+                objects.iter().any(|object| {
+                    object["apiVersion"] == **api_version && object["kind"] == *resource.kind
+                })
+            });
+            [list_resources(&parse(&files, true)), used].concat()
+        }
+    };
+
+    if cluster.expect_resources(resources).await? {
+        run_helm(chart, folder, release, values, pass).await
+    } else {
+        rendered
+    }
 }
 
 /// Renders `folder`, which is the chart or a copy of it.

@@ -62,6 +62,8 @@ struct Shared {
     /// Beginning of each stand-in. Its length is a multiple of three, so that the end does not change its base64.
     stand_in: String,
     capabilities: OnceCell<Capabilities>,
+    /// Resources that the chart's own definitions will add, each with its `apiVersion`.
+    expected: Mutex<Vec<(String, ApiResource)>>,
     requests: Mutex<Requests>,
 }
 
@@ -99,6 +101,7 @@ impl ClusterView {
             key: hex::encode(rand::random::<[u8; 32]>()),
             stand_in: hex::encode(rand::random::<[u8; 15]>()),
             capabilities: OnceCell::new(),
+            expected: Mutex::default(),
             requests: Mutex::default(),
         };
         Self {
@@ -168,6 +171,25 @@ impl ClusterView {
 
     pub(super) async fn read_capabilities(&self) -> Result<&Capabilities, Failure> {
         self.shared.read_capabilities().await
+    }
+
+    /// Lets later renderings see these resources. Returns true if one of them is new.
+    pub(super) async fn expect_resources(
+        &self,
+        mut resources: Vec<(String, ApiResource)>,
+    ) -> Result<bool, Failure> {
+        let served = &self.read_capabilities().await?.resources;
+        let mut expected = self.shared.expected.lock();
+        resources.retain(|added @ (api_version, resource)| {
+            !expected.contains(added)
+                && !served
+                    .get(api_version)
+                    .is_some_and(|known| known.iter().any(|known| known.name == resource.name))
+        });
+
+        let has_new = !resources.is_empty();
+        expected.extend(resources);
+        Ok(has_new)
     }
 
     /// Returns the live version of a rendered object, as far as the token may see it.
@@ -263,27 +285,26 @@ async fn answer(
 impl Shared {
     async fn read_capabilities(&self) -> Result<&Capabilities, Failure> {
         let read = async || {
-            let mut capabilities = self
+            Ok(self
                 .client
                 .get_capabilities(&self.task, self.target.as_deref())
-                .await?;
-            // Helm lists a chart's definitions only if the cluster has their kind, which the simulated one lacks.
-            let definitions = ApiResource {
-                name: "customresourcedefinitions".to_owned(),
-                kind: "CustomResourceDefinition".to_owned(),
-                namespaced: false,
-            };
-            let version = capabilities
-                .resources
-                .entry("apiextensions.k8s.io/v1".to_owned());
-            version.or_insert(vec![definitions]);
-            Ok(capabilities)
+                .await?)
         };
         self.capabilities.get_or_try_init(read).await
     }
 
     async fn read_document(&self, path: &str) -> Result<Option<Value>, Failure> {
-        match find_route(path, self.read_capabilities().await?) {
+        let mut capabilities = std::borrow::Cow::Borrowed(self.read_capabilities().await?);
+        for (api_version, resource) in self.expected.lock().iter().cloned() {
+            capabilities
+                .to_mut()
+                .resources
+                .entry(api_version)
+                .or_default()
+                .push(resource);
+        }
+
+        match find_route(path, &capabilities) {
             None => Ok(None),
             Some(Route::Discovery(document)) => {
                 let mut requests = self.requests.lock();

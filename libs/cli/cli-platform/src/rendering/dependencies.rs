@@ -119,10 +119,15 @@ pub async fn build_dependencies(folder: &Path) -> CommandResult {
     let config = settings.path().join("repositories.yaml");
     write_temporary_file(
         &config,
-        list_repositories(&dependencies)
-            .await?
-            .to_string()
-            .as_bytes(),
+        list_repositories(
+            &dependencies
+                .iter()
+                .map(|dependency| dependency.repository.as_str())
+                .collect::<Vec<_>>(),
+        )
+        .await?
+        .to_string()
+        .as_bytes(),
     )?;
     let mut helm = prepare_without_cluster("helm");
     helm.args(["dependency", "build", "--repository-config"])
@@ -153,21 +158,17 @@ pub async fn build_dependencies(folder: &Path) -> CommandResult {
         .try_for_each(|(path, content)| write_temporary_file(path, content))
 }
 
-/// Returns a configuration with the repositories of these dependencies, and with the user's logins for them.
-async fn list_repositories(dependencies: &[Dependency]) -> Result<Value, Failure> {
+/// Returns a configuration with these repositories, and with the user's logins for them.
+pub(super) async fn list_repositories(addresses: &[&str]) -> Result<Value, Failure> {
     let mut helm = prepare_without_cluster("helm");
-    let file = run_program(
-        helm.args(["env", "HELM_REPOSITORY_CONFIG"]),
-        "get the dependencies of a chart",
-    )
-    .await?;
+    let file = run_program(helm.args(["env", "HELM_REPOSITORY_CONFIG"]), "get a chart").await?;
     let config = read_main_file(Path::new(file.trim()));
     let known = find_items(&config, "repositories");
 
     let mut entries = vec![];
-    for address in dependencies
+    for address in addresses
         .iter()
-        .map(|dependency| dependency.repository.trim_end_matches('/'))
+        .map(|address| address.trim_end_matches('/'))
     {
         let alias = address.strip_prefix('@').or(address.strip_prefix("alias:"));
         let is_meant = |entry: &Value| {

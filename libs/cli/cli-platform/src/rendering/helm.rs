@@ -22,12 +22,13 @@ pub(super) struct Release<'a> {
     pub namespace: &'a str,
     pub is_upgrade: bool,
     pub revision: Revision,
+    pub definitions: &'a super::definitions::DefinitionRule,
     /// `None` without a server.
     pub cluster: Option<&'a ClusterView>,
 }
 
 /// Prepares `helm`, or a program that calls it.
-pub(super) fn prepare_without_cluster(program: &str) -> Command {
+pub fn prepare_without_cluster(program: &str) -> Command {
     let mut command = prepare_program(program);
     for (variable, _) in std::env::vars_os() {
         let name = variable.to_string_lossy();

@@ -49,6 +49,8 @@ pub(super) enum Program<'a> {
 /// Objects that are ready to be sent.
 pub(super) struct FinalOutput {
     pub files: Vec<RenderedFile>,
+    /// Files of the folders `crds`, which are no templates.
+    pub definitions: Vec<RenderedFile>,
     pub warnings: Vec<Problem>,
     /// True if the next rendering gives other objects.
     pub varies: bool,
@@ -78,6 +80,7 @@ impl Source<'_> {
 
         let mut result = FinalOutput {
             files: output.files,
+            definitions: output.definitions,
             warnings: output.warnings,
             varies: false,
             counts_revisions: output.counts_revisions,

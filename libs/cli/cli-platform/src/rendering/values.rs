@@ -37,14 +37,18 @@ impl ChartValues {
         chart: &Path,
         settings: &SourceSettings,
         options: &ChartOptions,
-        root: Option<&Path>,
+        checkout: &super::CheckoutContext,
     ) -> Result<Self, Failure> {
         let whole = chart.canonicalize().unwrap_or_default();
-        let locate =
-            |file: &Path| match (file.strip_prefix("/"), root.or_else(|| find_root(&whole))) {
+        let root = checkout.root.as_deref().or_else(|| find_root(&whole));
+        let locate = |file: &Path| {
+            let referenced = crate::argo::split_reference(file)
+                .and_then(|(name, inner)| Some(checkout.references.get(name)?.join(inner)));
+            referenced.unwrap_or_else(|| match (file.strip_prefix("/"), root) {
                 (Ok(inner), Some(root)) => root.join(inner),
                 _ => chart.join(file),
-            };
+            })
+        };
 
         let mut values = Self::default();
         for file in settings.value_files.iter().map(|file| locate(file)) {
@@ -87,6 +91,9 @@ impl ChartValues {
                 .filter(|parameter| !is_replaced(parameter))
                 .cloned(),
         );
+        values
+            .arguments
+            .extend(settings.helm_options.iter().cloned());
         values
             .arguments
             .extend(options.set.iter().map(|pair| format!("--set={pair}")));

@@ -28,6 +28,9 @@ pub struct RevisionOptions {
     /// Allow pruning to delete PersistentVolumeClaims with their data, and generated Secrets.
     #[arg(long)]
     pub prune_volumes: bool,
+    /// Also delete CustomResourceDefinitions with all their objects, and Namespaces with their content.
+    #[arg(long)]
+    pub prune_cluster_wide: bool,
     /// Allow pruning to delete more than half of the task's objects.
     #[arg(long)]
     pub confirm_prune: bool,
@@ -43,6 +46,7 @@ impl From<RevisionOptions> for client::RevisionOptions {
             ready_deadline,
             stable_for,
             target,
+            prune_cluster_wide,
             prune_volumes,
             confirm_prune,
             take_over,
@@ -56,6 +60,7 @@ impl From<RevisionOptions> for client::RevisionOptions {
             ready_deadline,
             stable_for,
             target,
+            prune_cluster_wide,
             prune_volumes,
             confirm_prune,
             take_over,
@@ -199,6 +204,9 @@ pub struct DeleteOptions {
     /// Also delete the volume claims with their data, and the generated Secrets, even if the task is already deleted.
     #[arg(long, conflicts_with_all = ["local", "keep_objects"])]
     pub prune_volumes: bool,
+    /// Also delete CustomResourceDefinitions with all their objects, and Namespaces with their content.
+    #[arg(long)]
+    pub prune_cluster_wide: bool,
     /// Wait for the deletion, then remove the task's manifests, history, logs and state for good.
     #[arg(long, conflicts_with_all = ["local", "dry_run"])]
     pub purge: bool,

@@ -39,7 +39,7 @@ impl KnownObjects {
 
     fn of_names<'a>(names: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         names.fold(Self::default(), |known, (kind, name)| {
-            let is_reported = schema::kinds::Kind::named(kind).is_active();
+            let is_reported = schema::kinds::Kind::of("", kind).is_active();
             let width = if is_reported {
                 kind.width() + 1 + name.width()
             } else {

@@ -340,6 +340,7 @@ fn warn_about_cluster_options(
         ("--ready-deadline", revision.ready_deadline.is_some()),
         ("--target", revision.target.is_some()),
         ("--prune-volumes", revision.prune_volumes),
+        ("--prune-cluster-wide", revision.prune_cluster_wide),
         ("--confirm-prune", revision.confirm_prune),
         ("--delete-after", options.delete_after.is_some()),
         ("--server", !is_default_server(&global.server)),

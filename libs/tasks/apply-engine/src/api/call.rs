@@ -71,7 +71,11 @@ const QUERY_ENCODING: &AsciiSet = &NON_ALPHANUMERIC
 
 /// Returns the path of a kind's objects in a namespace.
 pub(crate) fn collection_path(kind: &AllowedKind, namespace: &str) -> String {
-    format!("{}/namespaces/{namespace}/{}", api_root(kind), kind.plural)
+    if kind.is_namespaced {
+        format!("{}/namespaces/{namespace}/{}", api_root(kind), kind.plural)
+    } else {
+        all_namespaces_path(kind)
+    }
 }
 
 /// Returns the path of an object.

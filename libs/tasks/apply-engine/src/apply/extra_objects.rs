@@ -23,22 +23,29 @@ pub(crate) struct ExtraObjectCheck {
 }
 
 impl ExtraObjectCheck {
-    /// Sends the objects of extra kinds as a dry run.
+    /// Sends the objects of extra kinds as a dry run, unless only earlier writes of the revision let the cluster check
+    /// them. Definitions are large, and are the first that it writes anyway.
     ///
     /// # Errors
-    /// [`StepError::Failed`] if the cluster refuses an object, or does not enforce `pod_security` in its namespace.
+    /// [`StepError::Failed`] if the cluster refuses an object, or does not enforce the tenant's policy in its namespace.
     pub(super) async fn check_extra_objects(
         &self,
         pairs: &[ObjectPair],
-        pod_security: Option<Policy>,
+        rendered: &task_model::Rendered,
     ) -> Result<(), StepError> {
-        let problems = self.find_unsafe_namespaces(pairs, pod_security).await?;
+        let problems = self
+            .find_unsafe_namespaces(pairs, rendered.pod_security)
+            .await?;
         if !problems.is_empty() {
             return Err(StepError::Failed(problems));
         }
+
+        let may_wait_for_webhook =
+            |desired: &DesiredObject| rendered.cluster_wide && !desired.dependencies().is_empty();
         let checks = pairs
             .iter()
-            .filter(|(desired, _)| desired.kind.is_extra)
+            .filter(|(desired, _)| desired.kind.is_extra && !desired.kind.contains_objects())
+            .filter(|(desired, _)| !desired.has_new_definition && !may_wait_for_webhook(desired))
             .map(async |(desired, live)| {
                 let out = self.writer.prepare_outgoing(
                     desired,
@@ -49,6 +56,11 @@ impl ExtraObjectCheck {
                 match send_object(&self.cluster, desired, out, WriteMode::DryRun).await {
                     // Says nothing about the manifest: the object changed in the meantime, and the write will decide again.
                     Err(Error::Refused(refusal)) if refusal.is_race() => Ok(()),
+                    Err(Error::Refused(refusal))
+                        if rendered.cluster_wide && refusal.lacks_namespace() =>
+                    {
+                        Ok(())
+                    }
                     other => other
                         .map(drop)
                         .map_err(|error| object_error(desired, error)),

@@ -120,7 +120,7 @@ impl ObjectWriter {
                     response: Err(Error::Refused(refusal)),
                     uid,
                     ..
-                } if should_reread(desired, &refusal) => (uid, refusal),
+                } if should_reread(desired, &refusal, attempt) => (uid, refusal),
                 WriteAttempt::Sent {
                     response: Err(error),
                     ..
@@ -357,10 +357,10 @@ impl ObjectWriter {
                 name,
             } = &desired.object;
             let uid = &response.body["metadata"]["uid"];
-            let nothing = json!({
-                "apiVersion": api_version, "kind": kind,
-                "metadata": {"name": name, "namespace": namespace, "uid": uid},
-            });
+            let mut nothing = json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": name, "uid": uid}});
+            if desired.kind.is_namespaced {
+                nothing["metadata"]["namespace"] = namespace.as_str().into();
+            }
             let out = Outgoing {
                 manifest: nothing,
                 creates: false,
@@ -451,8 +451,15 @@ enum WriteAttempt {
     },
 }
 
-/// Returns true if reading again may help: after a race, or if an autoscaler changed `replicas` after the read.
-fn should_reread(desired: &DesiredObject, refusal: &crate::Refusal) -> bool {
+/// Number of attempts within which the API servers learn of a changed definition, in about three seconds.
+const DEFINITION_ATTEMPTS: u32 = 7;
+
+/// Returns true if reading again may help: after a race, if an autoscaler changed `replicas` after the read, or if the
+/// API server may not know the object's new definition yet.
+fn should_reread(desired: &DesiredObject, refusal: &crate::Refusal, attempt: u32) -> bool {
+    if desired.has_new_definition && (refusal.code == 404 || attempt < DEFINITION_ATTEMPTS) {
+        return true;
+    }
     let scaled = || {
         refusal.is_conflict()
             && refusal

@@ -95,8 +95,12 @@ impl TierWriter {
                 let live = written.live.as_ref();
                 let name = desired.object.to_string();
                 let is_awaited = || {
-                    held.iter()
-                        .any(|(other, _)| ready.find_unready(other).contains(&name))
+                    held.iter().any(|(other, _)| {
+                        ready
+                            .find_unready(other)
+                            .iter()
+                            .any(|awaited| awaited.ends_with(&name))
+                    })
                 };
                 // The end of a deleted Job is looked up after the writes.
                 let is_known = live.is_some() || job.is_none_or(|job| !job.lacks_end());
@@ -112,7 +116,7 @@ impl TierWriter {
     }
 
     /// Writes the tiers in order and the objects of a tier concurrently. Stops after the first tier with a problem.
-    async fn write_tiers(
+    pub(super) async fn write_tiers(
         &self,
         mut pairs: Vec<ObjectPair>,
         task_namespaces: &BTreeMap<String, TaskNamespace>,

@@ -22,6 +22,7 @@ use crate::{
     task_api::TaskApi,
     view,
 };
+use crate::{containers::find_reason_to_keep, desired::DesiredObject};
 
 /// The existing objects of a task, by what its deletion does with them.
 #[derive(Debug, Default)]
@@ -49,10 +50,11 @@ impl Selection {
             kinds: kinds_by_namespace(&all),
             ..Self::default()
         };
-        selection
-            .kinds
-            .values_mut()
-            .for_each(|kinds| kinds.extend([parent::kind()]));
+        for (namespace, kinds) in &mut selection.kinds {
+            if !namespace.is_empty() {
+                kinds.insert(parent::kind());
+            }
+        }
 
         let mut lists = vec![];
         for (namespace, kinds) in &selection.kinds {
@@ -91,17 +93,19 @@ impl Selection {
 
         selection.keep_generated_secrets(inventory, options);
         selection.keep_needed_objects(cluster).await?;
+        selection.keep_containers(cluster, options).await?;
         Ok(selection)
     }
 
     /// Skips objects with a controller, which deletes them itself. Some controllers copy the task label, for example to
     /// EndpointSlices.
     fn add_object(&mut self, object: Value, rules: &Rules) {
-        let is_data = is_claim(&object)
-            && !view::is_terminating(&object)
-            && !rules.deletes_own_claim(&object);
+        let is_volume =
+            super::find_listed_kind(&self.kinds, &object).is_some_and(|kind| kind.is_volume());
+        let is_data =
+            is_volume && !view::is_terminating(&object) && !rules.deletes_own_claim(&object);
 
-        if object["kind"] == "ConfigMap" && parent::is_parent(&object, &rules.manager) {
+        if view::kind(&object) == Kind::ConfigMap && parent::is_parent(&object, &rules.manager) {
             self.parents.push(object);
         } else if is_kept(&object) {
             self.kept.push(object);
@@ -164,6 +168,33 @@ impl Selection {
         Ok(())
     }
 
+    /// Keeps the Namespaces and definitions that may not be deleted.
+    async fn keep_containers(
+        &mut self,
+        cluster: &TaskApi,
+        options: &Options,
+    ) -> Result<(), StepError> {
+        let staying = self.list_kept();
+
+        for object in std::mem::take(&mut self.remaining) {
+            let kind = super::find_listed_kind(&self.kinds, &object);
+            if let Some(kind) =
+                kind.filter(|kind| kind.contains_objects() && !view::is_terminating(&object))
+                && let container = DesiredObject::from_live(kind, &object)
+                && let Some(reason) =
+                    find_reason_to_keep(cluster, &container, &staying, options).await?
+            {
+                self.warnings
+                    .push(Problem::warning("not_pruned", reason).on(&container.object));
+                self.kept.push(object);
+            } else {
+                self.remaining.push(object);
+            }
+        }
+
+        Ok(())
+    }
+
     /// Returns the names of the objects that stay, in order.
     pub(super) fn list_kept(&self) -> Vec<ObjectRef> {
         let kept: BTreeSet<_> = self.kept.iter().map(view::object_ref).collect();
@@ -205,7 +236,8 @@ impl Rules {
     }
 
     fn deletes_own_claim(&self, claim: &Value) -> bool {
-        self.prune_volumes || (self.temporary_since.is_some() && !is_taken(claim))
+        self.prune_volumes
+            || (self.temporary_since.is_some() && is_claim(claim) && !is_taken(claim))
     }
 
     /// A StatefulSet uses any claim with the right name, so a temporary task may have found somebody else's.

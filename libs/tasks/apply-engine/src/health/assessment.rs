@@ -54,7 +54,7 @@ impl Assessment {
         }
     }
 
-    pub(super) fn current(reason: &str, message: impl Into<String>) -> Self {
+    pub(crate) fn current(reason: &str, message: impl Into<String>) -> Self {
         Self::new(Phase::Current, reason, message)
     }
 

@@ -2,6 +2,7 @@
 //! Pure.
 
 use jiff::{SignedDuration, Timestamp};
+use schema::other_kinds::{DEFINITION, find_kubernetes_kind};
 use serde_json::Value;
 use task_model::annotations;
 
@@ -18,8 +19,20 @@ mod tests;
 const FAILED: [&str; 2] = ["Failed", "Stalled"];
 /// Conditions that end an object's work with success.
 const COMPLETE: [&str; 3] = ["Complete", "Completed", "Succeeded"];
-/// Conditions of objects that serve until they are deleted.
-const READY: [&str; 2] = ["Ready", "Available"];
+/// Conditions of objects that serve until they are deleted. The first that an object has counts.
+const READY: [&str; 6] = [
+    "Ready",
+    "Available",
+    "Healthy",
+    "Established",
+    "Programmed",
+    "Accepted",
+];
+/// Conditions that show trouble or unfinished work, whatever the others say.
+const UNSETTLED: [&str; 2] = ["Degraded", "Reconciling"];
+
+/// Message about an object whose controller has not written a status.
+pub(crate) const NO_STATUS: &str = "its controller has not reported a status yet";
 
 /// Time that a controller gets to report a first status. Many kinds never have one.
 const FIRST_STATUS_TIMEOUT: SignedDuration = SignedDuration::from_secs(5);
@@ -27,6 +40,9 @@ const FIRST_STATUS_TIMEOUT: SignedDuration = SignedDuration::from_secs(5);
 /// Assesses an object by its conditions. An object without any of the known conditions is healthy, unless its work is
 /// expected to end.
 pub(super) fn assess_conditions(live: &Value, now: Timestamp) -> Assessment {
+    if let Some(kind) = find_kubernetes_kind(text(live, "/apiVersion"), text(live, "/kind")) {
+        return assess_kubernetes_kind(kind.kind, live);
+    }
     if lags_behind(&live["status"], live) {
         return Assessment::progress(
             "",
@@ -42,6 +58,24 @@ pub(super) fn assess_conditions(live: &Value, now: Timestamp) -> Assessment {
     match find_true(live, &COMPLETE) {
         Some(complete) => Assessment::current(text(complete, "/type"), "complete"),
         None => assess_unfinished(live, now),
+    }
+}
+
+/// Of Kubernetes' further kinds, only two have to become ready.
+fn assess_kubernetes_kind(kind: &str, live: &Value) -> Assessment {
+    let names: &[&str] = match kind {
+        DEFINITION => &["NamesAccepted", "Established"],
+        "APIService" => &["Available"],
+        _ => return Assessment::current("", "applied"),
+    };
+
+    match names
+        .iter()
+        .map(|name| condition(live, name))
+        .find(|found| !is_true(*found))
+    {
+        None => Assessment::current("", "ready"),
+        Some(unready) => assess_readiness(unready.unwrap_or(&Value::Null), live),
     }
 }
 
@@ -69,6 +103,15 @@ fn assess_unfinished(live: &Value, now: Timestamp) -> Assessment {
     if wait == "started" && has_status {
         return Assessment::current("Started", "started");
     }
+    if let Some(unsettled) = find_true(live, &UNSETTLED) {
+        let message = format!(
+            "{}: {}",
+            text(unsettled, "/type").to_lowercase(),
+            crate::problems::shorten(text(unsettled, "/message"))
+        );
+        return Assessment::progress(read_reason(unsettled), message.trim_end_matches([':', ' ']));
+    }
+
     let ready = READY.iter().find_map(|name| condition(live, name));
     if let Some(ready) = ready.filter(|_| wait != "complete") {
         return assess_readiness(ready, live);
@@ -77,9 +120,7 @@ fn assess_unfinished(live: &Value, now: Timestamp) -> Assessment {
     let ends = has_end || wait == "complete" || is_job(text(live, "/kind"));
     match (has_status, ends) {
         (true, true) => Assessment::new(Phase::Unbounded, "Running", "running"),
-        (false, _) if ends || is_new(live, now) => {
-            Assessment::progress("", "its controller has not reported a status yet")
-        }
+        (false, _) if ends || is_new(live, now) => Assessment::progress("", NO_STATUS),
         _ => Assessment::current("", "applied"),
     }
 }

@@ -61,6 +61,19 @@ impl KindRules {
                 keeps_pods: |live| updates_on_delete(live) || read_partition(live) > 0,
                 count_expected_pods: desired_replicas,
             },
+            Kind::DaemonSet => Self {
+                assess: Some(daemon_set),
+                is_long_running: |_| true,
+                keeps_pods: updates_on_delete,
+                count_expected_pods: |live| int(live, "/status/desiredNumberScheduled"),
+                ..WITHOUT_RULES
+            },
+            Kind::ReplicaSet => Self {
+                assess: Some(replica_set),
+                is_long_running: |_| true,
+                count_expected_pods: desired_replicas,
+                ..WITHOUT_RULES
+            },
             Kind::Pod => Self {
                 assess: Some(pod),
                 is_long_running: |live| text(live, "/spec/restartPolicy") == "Always",
@@ -141,6 +154,11 @@ pub(crate) fn keeps_old_pods(live: &Value) -> bool {
 }
 
 fn count_old_pods(live: &Value) -> i64 {
+    if kind(live) == Kind::DaemonSet {
+        return int(live, "/status/currentNumberScheduled")
+            - int(live, "/status/updatedNumberScheduled");
+    }
+
     int(live, "/status/replicas") - int(live, "/status/updatedReplicas")
 }
 
@@ -323,6 +341,32 @@ fn claim(live: &Value) -> Assessment {
 
 fn extra_object(live: &Value) -> Assessment {
     assess_conditions(live, Timestamp::now())
+}
+
+fn daemon_set(live: &Value) -> Assessment {
+    let status = |field: &str| int(live, &format!("/status/{field}"));
+    let wanted = status("desiredNumberScheduled");
+    let ready = format!("ready {}/{wanted}", status("numberReady"));
+
+    if !is_observed(live) || status("numberReady").min(status("numberAvailable")) < wanted {
+        Assessment::progress("", ready)
+    } else if status("updatedNumberScheduled") < wanted && !updates_on_delete(live) {
+        Assessment::progress("", format!("{ready}, update in progress"))
+    } else {
+        Assessment::current("", ready)
+    }
+}
+
+fn replica_set(live: &Value) -> Assessment {
+    let wanted = desired_replicas(live);
+    if is_observed(live)
+        && int(live, "/status/availableReplicas") >= wanted
+        && int(live, "/status/replicas") == wanted
+    {
+        Assessment::current("", format_ready(live))
+    } else {
+        Assessment::progress("", format_ready(live))
+    }
 }
 
 #[cfg(test)]

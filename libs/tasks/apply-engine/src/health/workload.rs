@@ -4,6 +4,7 @@ use jiff::SignedDuration;
 use serde_json::Value;
 use task_model::PodFailure;
 
+use super::{Assessment, Phase};
 use super::{
     pod_data::PodData,
     pod_events,
@@ -101,4 +102,25 @@ fn runs_template(pod: &Value, workload: &Value) -> bool {
     has_same_user(spec, template)
         && containers(template)
             .all(|wanted| containers(spec).any(|container| is_same(container, wanted)))
+}
+
+/// Returns the health of a ready ReplicaSet whose pods run an earlier template. Its status does not show that.
+pub(super) fn find_earlier_pods<'p>(
+    live: &Value,
+    ready: &Assessment,
+    list_pods: impl Fn() -> Vec<&'p Value>,
+) -> Option<Assessment> {
+    if kind(live) != schema::kinds::Kind::ReplicaSet || ready.phase != Phase::Current {
+        return None;
+    }
+
+    let pods = list_pods();
+    let earlier = pods
+        .iter()
+        .find(|pod| !has_ended(pod) && !runs_template(pod, live))?;
+    let name = crate::view::text(earlier, "/metadata/name");
+    let message = format!(
+        "Pod/{name} runs an earlier template, and a ReplicaSet replaces no pods: delete them, or use a Deployment"
+    );
+    Some(Assessment::progress("", message))
 }

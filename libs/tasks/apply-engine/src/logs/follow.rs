@@ -160,7 +160,9 @@ fn may_get_pods(objects: &[ObjectStatus]) -> bool {
     if objects.iter().all(|status| status.reason == MISSING) {
         return false;
     }
-    let is_job = |status: &ObjectStatus| Kind::named(&status.object.kind).can_complete();
+    let is_job = |status: &ObjectStatus| {
+        Kind::of(&status.object.api_version, &status.object.kind).can_complete()
+    };
     if !objects.iter().any(is_job) {
         // An autoscaler or a schedule may start pods at any time.
         return true;

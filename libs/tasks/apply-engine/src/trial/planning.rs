@@ -325,8 +325,10 @@ async fn list_settings_in_use(
 /// Chooses the settings that the revision changes or deletes later.
 fn choose_copied_settings(plan: &DryRunResult, early: &[ObjectRef]) -> Vec<ObjectRef> {
     let is_copied = |Change { object, change, .. }: &&Change| {
-        matches!(Kind::named(&object.kind), Kind::ConfigMap | Kind::Secret)
-            && !matches!(change, ChangeKind::Unchanged | ChangeKind::Keep)
+        matches!(
+            Kind::of(&object.api_version, &object.kind),
+            Kind::ConfigMap | Kind::Secret
+        ) && !matches!(change, ChangeKind::Unchanged | ChangeKind::Keep)
             && !early.contains(object)
     };
     plan.changes
@@ -401,6 +403,8 @@ fn choose_early_objects(
                         && can_happen_now(ChangeKind::Create))
             }
             Kind::Deployment
+            | Kind::DaemonSet
+            | Kind::ReplicaSet
             | Kind::Other
             | Kind::PersistentVolumeClaim
             | Kind::Role

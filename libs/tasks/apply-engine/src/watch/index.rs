@@ -46,7 +46,7 @@ impl HealthIndex {
 
     /// Returns false for kinds of which only edits and deletions matter. Their metadata shows both.
     pub(super) fn follows_health(&self) -> bool {
-        self.kind.id.is_active() && self.kind.may_have_pods()
+        (self.kind.id.is_active() && self.kind.may_have_pods()) || self.kind.is("APIService")
     }
 
     /// Replaces all objects. Returns the tasks whose objects changed, appeared or disappeared. For the first list,
@@ -133,6 +133,7 @@ impl HealthIndex {
         }
         let mut typed = object.clone();
         typed["kind"] = self.kind.kind.into();
+        typed["apiVersion"] = self.kind.api_version().into();
         let assessment = health::assess(&typed, &[]);
         let problem = health::find_pod_problem(object).map(|problem| problem.reason);
         let is_healthy = assessment.phase == Phase::Current

@@ -308,6 +308,7 @@ async fn define_scaled_objects(harness: &Harness) -> ExtraKind {
         name,
         kind: "ScaledObject".to_owned(),
         api_versions,
+        cluster_scoped: false,
     }
 }
 

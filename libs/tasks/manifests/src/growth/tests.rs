@@ -16,6 +16,7 @@ fn compare(earlier: &[Value], next: &[Value]) -> Vec<String> {
             name: "things.example.org".parse().expect("a name"),
             kind: kind.to_owned(),
             api_versions: vec![],
+            cluster_scoped: false,
         });
         Rendered {
             objects: objects.iter().map(place).collect(),

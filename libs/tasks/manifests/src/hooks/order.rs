@@ -1,18 +1,20 @@
-//! Translates phases, weights and waves into `marea.dev/depends-on`.
+//! Translates phases, weights, waves and the task's own webhooks into `marea.dev/depends-on`.
 
 use std::collections::{HashMap, HashSet};
 
 use schema::kinds::Kind;
 use schema::kinds::PodMode;
+use schema::other_kinds::{DEFINITION, name_definition};
 use serde_json::Value;
 use task_model::{SourceFile, Tenant};
 
+use super::guards::find_guards;
 use super::hook::{ARGO_WAVE, HELM_WEIGHT, Hook, Occasion, Phase};
 use crate::{
     complete::Additions,
     field::Field,
     object::Object,
-    policy::annotations::{DEPENDS_ON, parse_dependencies},
+    policy::annotations::{DEPENDS_ON, locate_dependency, parse_dependencies},
     report::Report,
 };
 
@@ -31,7 +33,18 @@ pub struct Step<'o> {
 }
 
 impl<'o> Step<'o> {
-    fn of(object: &'o Object, occasion: Occasion) -> Self {
+    fn of(object: &'o Object, file: &SourceFile, occasion: Occasion) -> Self {
+        // Helm installs the folder `crds` of a chart before its hooks.
+        let has_folder = |name| file.name.split('/').any(|folder| folder == name);
+        let is_chart_definition =
+            object.kind.is(DEFINITION) && has_folder("crds") && !has_folder("templates");
+        if is_chart_definition || object.kind.is("Namespace") {
+            return Self {
+                phase: Phase::Before,
+                wave: i64::MIN,
+                name: "",
+            };
+        }
         let number = |key: &str| object.annotation(key)?.text()?.parse::<i64>().ok();
         let hook = Hook::of(&object.root());
         let weight = hook.as_ref().and_then(|_| number(HELM_WEIGHT));
@@ -50,6 +63,7 @@ impl<'o> Step<'o> {
 /// Returns the step of each object. An object that an earlier one needs moves to that step, because the two would
 /// otherwise wait for each other. For the same reason, the added dependencies never form a cycle with the user's.
 pub fn find_steps<'o>(
+    files: &[SourceFile],
     objects: &'o [Object],
     values: &[Value],
     occasion: Occasion,
@@ -57,7 +71,7 @@ pub fn find_steps<'o>(
 ) -> Vec<Step<'o>> {
     let mut steps = objects
         .iter()
-        .map(|object| Step::of(object, occasion))
+        .map(|object| Step::of(object, &files[object.file], occasion))
         .collect::<Vec<_>>();
     if steps.iter().min() == steps.iter().max() {
         return steps;
@@ -70,7 +84,9 @@ pub fn find_steps<'o>(
         let step = steps[start];
         let mut unvisited = vec![start];
         while let Some(i) = unvisited.pop() {
+            let definition = name_definition(objects[i].kind);
             let mut needed = list_own_dependencies(&objects[i]);
+            needed.push((DEFINITION, &definition));
             if objects[i].kind.may_have_pods() {
                 collect_references("spec", &values[i]["spec"], &mut needed);
                 // Whoever depends on a workload may reach it through a Service.
@@ -81,8 +97,9 @@ pub fn find_steps<'o>(
                 needed.extend(services.map(|(service, _)| ("Service", service.name())));
             }
             for (kind, name) in needed {
-                let found = indexes
-                    .get(&(objects[i].namespace(tenant), kind, name))
+                let mut places = locate_dependency(objects[i].namespace(tenant), kind).into_iter();
+                let found = places
+                    .find_map(|(namespace, kind)| indexes.get(&(namespace, kind, name)))
                     .copied();
                 if let Some(later) = found.filter(|other| steps[*other] > step) {
                     steps[later] = step;
@@ -109,61 +126,92 @@ pub fn add_dependencies(
     workloads.retain(|i| {
         objects[*i].kind.may_have_pods() && objects[*i].kind.id.pods() != PodMode::Scheduled
     });
-    for ((object, value), step) in objects.iter().zip(values).zip(steps) {
-        let earlier = &workloads[..workloads.partition_point(|i| steps[*i] < *step)];
+
+    let guarding = list_guarding_workloads(objects, values, steps, tenant);
+    for (((object, value), step), guarding) in objects.iter().zip(values).zip(steps).zip(guarding) {
         // Permissions never wait, because an earlier pod may need them without naming them.
-        if earlier.is_empty() || object.kind.id.gives_permissions() {
+        if object.kind.gives_permissions() {
             continue;
         }
+
         object.enter(files, report);
-        let awaited = select_awaited(
+        let earlier = &workloads[..workloads.partition_point(|i| steps[*i] < *step)];
+        let mut awaited = select_awaited(
             object,
             earlier.iter().map(|i| &objects[*i]).collect(),
-            tenant,
             report,
         );
+        awaited.extend(guarding.into_iter().map(|i| &objects[i]));
+
         let own = list_own_dependencies(object)
             .into_iter()
             .map(|(kind, name)| format!("{kind}/{name}"));
         let mut names = own
-            .chain(awaited.iter().map(|other| other.kind_and_name()))
+            .chain(
+                awaited
+                    .iter()
+                    .map(|other| name_dependency(object, other, tenant)),
+            )
             .collect::<Vec<_>>();
         let mut seen = HashSet::new();
         names.retain(|name| seen.insert(name.clone()));
         if !awaited.is_empty() {
             value["metadata"]["annotations"][DEPENDS_ON] = names.join(", ").into();
             added.add_shared(
-                &format!("{DEPENDS_ON} for hooks and waves"),
+                &format!("{DEPENDS_ON} for hooks, waves and webhooks"),
                 &object.kind_and_name(),
             );
         }
     }
 }
 
+/// Returns for each object the workloads behind the task's webhooks that guard it. Leaves out those that may wait for
+/// the object themselves.
+fn list_guarding_workloads(
+    objects: &[Object],
+    values: &[Value],
+    steps: &[Step<'_>],
+    tenant: &Tenant,
+) -> Vec<Vec<usize>> {
+    let guards = find_guards(objects, values);
+    let mut guarding = vec![vec![]; objects.len()];
+
+    for (i, object) in objects.iter().enumerate() {
+        if guards.iter().any(|guard| guard.workloads.contains(&i)) {
+            continue;
+        }
+        let covering = guards
+            .iter()
+            .filter(|guard| guard.covers(object, object.namespace(tenant)));
+        guarding[i] = covering
+            .flat_map(|guard| guard.workloads.iter().copied())
+            .filter(|workload| {
+                steps[*workload] <= steps[i]
+                    && list_own_dependencies(&objects[*workload]).is_empty()
+            })
+            .collect();
+    }
+
+    guarding
+}
+
+/// Returns the name by which `object` refers to `other`.
+fn name_dependency(object: &Object, other: &Object, tenant: &Tenant) -> String {
+    match other.namespace(tenant) {
+        namespace if namespace.is_empty() || namespace == object.namespace(tenant) => {
+            other.kind_and_name()
+        }
+        namespace => format!("{namespace}/{}", other.kind_and_name()),
+    }
+}
+
 /// Returns those of the earlier workloads that an object can wait for, and reports the others.
 fn select_awaited<'o>(
     object: &Object,
-    earlier: Vec<&'o Object>,
-    tenant: &Tenant,
+    mut awaited: Vec<&'o Object>,
     report: &mut Report,
 ) -> Vec<&'o Object> {
-    let (mut awaited, foreign): (Vec<_>, Vec<_>) = earlier
-        .into_iter()
-        .partition(|other| other.namespace(tenant) == object.namespace(tenant));
     let metadata = object.root().get_or_absent("metadata");
-    if let Some(other) = foreign.first() {
-        let message = format!(
-            "the object cannot wait for {}, because hooks and waves order objects only within a namespace; send \
-             each namespace as its own task",
-            other.kind_and_name()
-        );
-        report_ignored_order(
-            object,
-            &metadata.get_or_absent("namespace"),
-            message,
-            report,
-        );
-    }
     if awaited.len() > MAX_AWAITED_OBJECTS {
         let message = format!(
             "the object can wait only for the first {MAX_AWAITED_OBJECTS} workloads that hooks and waves put before it; \
@@ -185,7 +233,7 @@ fn report_ignored_order(object: &Object, field: &Field<'_>, message: String, rep
 }
 
 /// Returns true if a Service leads to pods with these labels.
-fn selects(service: &Value, labels: &Value) -> bool {
+pub(super) fn selects(service: &Value, labels: &Value) -> bool {
     let selector = service["spec"]["selector"]
         .as_object()
         .filter(|selector| !selector.is_empty());

@@ -73,12 +73,27 @@ pub fn parse_needs(text: &str) -> Option<BTreeSet<TaskServer>> {
 }
 
 /// Returns the kinds and names in the value of [`DEPENDS_ON`]; `None` if one is malformed.
+///
+/// The kind of an object in another namespace begins with that namespace and `/`.
 pub fn parse_dependencies(text: &str) -> Option<Vec<(&str, &str)>> {
-    let is_valid =
-        |(kind, name): &(&str, &str)| !kind.is_empty() && !name.is_empty() && !name.contains('/');
+    let is_valid = |(kind, name): &(&str, &str)| {
+        let is_kind =
+            |kind: &str| kind.starts_with(|c: char| c.is_ascii_uppercase()) && !kind.contains('/');
+        !name.is_empty()
+            && kind
+                .split_once('/')
+                .map_or(!kind.is_empty(), |(_, kind)| is_kind(kind))
+    };
     text.split(',')
-        .map(|object| object.trim().split_once('/').filter(is_valid))
+        .map(|object| object.trim().rsplit_once('/').filter(is_valid))
         .collect()
+}
+
+/// Returns the namespaces and the kind under which a dependency is searched, for an object in the `own` namespace. The
+/// second namespace is empty, for kinds that belong to the whole cluster.
+pub fn locate_dependency<'a>(own: &'a str, kind: &'a str) -> [(&'a str, &'a str); 2] {
+    let (namespace, kind) = kind.split_once('/').unwrap_or((own, kind));
+    [(namespace, kind), ("", kind)]
 }
 
 /// Returns the duration in the value of [`CANARY_FOR`]; `None` if it has none of at most a day.

@@ -22,6 +22,36 @@ impl CapabilityCheck<'_> {
         }
     }
 
+    /// A tenant may also have DaemonSets as an extra kind.
+    pub fn check_daemon_set(&mut self, field: &Field<'_>) {
+        if !self
+            .tenant
+            .extra_kinds
+            .iter()
+            .any(|extra| extra.matches("apps/v1", "DaemonSet"))
+        {
+            self.require_capability(
+                field,
+                Capability::DaemonSet,
+                "a DaemonSet, which runs on every node",
+            );
+        }
+    }
+
+    /// The tenant's account may write DaemonSets, so a Role could pass that on to a pod.
+    pub fn check_role(&mut self, root: &Field<'_>) {
+        for rule in root.list("rules") {
+            let has = |key, wanted: &[&str]| {
+                rule.list(key)
+                    .iter()
+                    .any(|item| wanted.contains(&item.text().unwrap_or_default()))
+            };
+            if has("resources", &["daemonsets"]) && has("verbs", &["create"]) {
+                self.check_daemon_set(&rule.get_or_absent("resources"));
+            }
+        }
+    }
+
     pub fn check_service(&mut self, root: &Field<'_>) {
         let Some(spec) = root.get("spec") else { return };
         let capability = match spec.text_of("type") {

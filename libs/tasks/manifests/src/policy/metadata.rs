@@ -13,11 +13,11 @@ const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 pub fn check(object: &Object, tenant: &Tenant, report: &mut Report) {
     for (i, metadata) in object.all_metadata().iter().enumerate() {
-        check_refused_fields(metadata, report);
+        check_refused_fields(metadata, tenant, report);
         // The object's own metadata comes first.
         if i == 0 {
             warn_dropped_fields(metadata, report);
-            check_namespace(metadata, tenant, report);
+            check_namespace(object, metadata, tenant, report);
             check_reserved_name(object, metadata, report);
             annotations::check_object_metadata(object, metadata, report);
         } else {
@@ -34,7 +34,7 @@ pub fn check(object: &Object, tenant: &Tenant, report: &mut Report) {
     }
 }
 
-fn check_refused_fields(metadata: &Field<'_>, report: &mut Report) {
+fn check_refused_fields(metadata: &Field<'_>, tenant: &Tenant, report: &mut Report) {
     let refused = [
         (
             "generateName",
@@ -50,7 +50,9 @@ fn check_refused_fields(metadata: &Field<'_>, report: &mut Report) {
         ),
     ];
     for (key, message) in refused {
-        if let Some(field) = metadata.get(key).filter(|f| !f.node.is_empty()) {
+        // Controllers of custom resources expect their finalizers, and an administrator can remove any.
+        let is_allowed = key == "finalizers" && tenant.cluster_wide;
+        if !is_allowed && let Some(field) = metadata.get(key).filter(|f| !f.node.is_empty()) {
             report.error(&field, "refused_field", message);
         }
     }
@@ -120,8 +122,13 @@ pub fn is_dropped_annotation(key: &str) -> bool {
     key == LAST_APPLIED
 }
 
-fn check_namespace(metadata: &Field<'_>, tenant: &Tenant, report: &mut Report) {
-    let Some(field) = metadata.get("namespace") else {
+fn check_namespace(object: &Object, metadata: &Field<'_>, tenant: &Tenant, report: &mut Report) {
+    let key = match object.kind {
+        kind if kind.is("Namespace") => "name",
+        kind if kind.is_namespaced => "namespace",
+        _ => return,
+    };
+    let Some(field) = metadata.get(key) else {
         return;
     };
     let text = field.text().unwrap_or_default();
@@ -134,7 +141,7 @@ fn check_namespace(metadata: &Field<'_>, tenant: &Tenant, report: &mut Report) {
             "invalid_name",
             format!("{} is not valid here: {expected}", report.quote(text)),
         );
-    } else if !tenant.owns_namespace(text) {
+    } else if !tenant.may_use_namespace(text) {
         let message = describe_foreign_namespace(text, tenant, report);
         report.error(&field, "foreign_namespace", message);
     }

@@ -2,6 +2,7 @@
 
 use task_model::Tenant;
 
+use crate::kinds::CLUSTER_WIDE_REMEDY;
 use crate::{field::Field, names, namespaces::describe_foreign_namespace, report::Report};
 
 /// Verbs that allow a subject to extend its own permissions.
@@ -63,7 +64,7 @@ pub fn check_binding(root: &Field<'_>, tenant: &Tenant, report: &mut Report) {
                 report.error(
                     &kind,
                     "refused_role",
-                    "a RoleBinding cannot refer to a ClusterRole; write a Role with the rules that are needed",
+                    format!("a RoleBinding cannot refer to a ClusterRole; write a Role with the rules that are needed; {CLUSTER_WIDE_REMEDY}"),
                 );
             }
             Some("Role") | None => {}

@@ -26,7 +26,12 @@ fn check_name(object: &Object, root: &Field<'_>, report: &mut Report) {
         }
         return;
     }
-    let rule = object.kind.id.name_rule();
+    // Names of roles and of some custom resources have colons. The cluster checks the rest.
+    let rule = if object.kind.is_namespaced {
+        object.kind.id.name_rule()
+    } else {
+        NameRule::PathSegment
+    };
     check_syntax_at(&field, name, name_syntax(rule), report);
     if let NameRule::ShortSubdomain(max_length) = rule
         && name.len() > max_length

@@ -15,6 +15,14 @@ pub fn check_pod(root: &Field<'_>, report: &mut Report) {
     }
 }
 
+/// Checks a DaemonSet or a ReplicaSet.
+pub fn check_pod_set(object: &Object, report: &mut Report) {
+    if let Some(spec) = require_spec(&object.root(), object.kind.kind, report) {
+        check_template(&spec, &["Always"], &[], report);
+        selector::check_template_selector(&spec, report);
+    }
+}
+
 pub fn check_deployment(root: &Field<'_>, report: &mut Report) {
     let Some(spec) = require_spec(root, "Deployment", report) else {
         return;

@@ -17,6 +17,7 @@ fn tenant() -> Tenant {
             name,
             kind: "JobSet".to_owned(),
             api_versions,
+            cluster_scoped: false,
         }],
         ..Tenant::local()
     }

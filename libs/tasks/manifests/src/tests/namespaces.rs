@@ -45,6 +45,7 @@ fn place(namespace: &str, earlier: Option<Rendered>) -> Rendering {
     };
 
     let placement = Placement {
+        served_kinds: vec![],
         namespace: namespace.to_owned(),
         earlier,
     };

@@ -148,6 +148,7 @@ fn a_worker_that_keda_scales_gets_no_autoscaler() {
         name,
         kind: "ScaledObject".to_owned(),
         api_versions,
+        cluster_scoped: false,
     };
     let tenant = Tenant {
         extra_kinds: vec![kind],

@@ -28,8 +28,9 @@ pub(super) fn set_defaults(resource: &Resource, object: &mut Value) {
         Kind::HorizontalPodAutoscaler => set_autoscaler_defaults(object),
         Kind::NetworkPolicy => set_network_policy_defaults(object),
         Kind::RoleBinding => set_role_binding_defaults(object),
-        Kind::Other if resource.kind == "Namespace" => set_namespace_defaults(object),
-        Kind::Other if resource.kind == "ReplicaSet" => put_default(object, "spec.replicas", 1),
+        Kind::Other if resource.is("Namespace") => set_namespace_defaults(object),
+        Kind::DaemonSet => workload::set_daemon_set_defaults(object),
+        Kind::ReplicaSet => put_default(object, "spec.replicas", 1),
         Kind::ConfigMap
         | Kind::Ingress
         | Kind::PodDisruptionBudget

@@ -90,7 +90,7 @@ pub(super) fn delete_object(
     context: CallContext,
 ) -> Result<Reply, Failure> {
     let live = call.find_live(store)?;
-    if call.resource.kind == "Namespace" && PERMANENT_NAMESPACES.contains(&call.name.as_str()) {
+    if call.resource.is("Namespace") && PERMANENT_NAMESPACES.contains(&call.name.as_str()) {
         return Err(Failure::forbidden(
             call.resource,
             &call.name,
@@ -105,8 +105,7 @@ pub(super) fn delete_object(
     set_propagation_finalizer(&mut object, propagation);
     let grace = grace_period(call.resource.id, live, options);
     // A Namespace stays until its controller has deleted the objects in it.
-    let has_content =
-        call.resource.kind == "Namespace" && !items(live, "spec.finalizers").is_empty();
+    let has_content = call.resource.is("Namespace") && !items(live, "spec.finalizers").is_empty();
     if grace == 0 && items(&object, "metadata.finalizers").is_empty() && !has_content {
         return Ok(reply_to_removal(call, live));
     }

@@ -29,6 +29,10 @@ const KEPT_WHEN_ZERO: &[&str] = &[
     "completions",
     "controller",
     "currentHealthy",
+    "currentNumberScheduled",
+    "desiredNumberScheduled",
+    "numberMisscheduled",
+    "numberReady",
     "default",
     "defaultMode",
     "desiredHealthy",
@@ -124,7 +128,7 @@ fn normalize_fields(ty: &TypeSchema, value: &mut Value) {
     };
     fields.retain(|name, value| {
         let Some(schema) = ty.fields.get(name) else {
-            return false;
+            return ty.is_open;
         };
         normalize_value(schema, value);
         !is_dropped(name, schema, value)

@@ -27,9 +27,26 @@ pub(super) fn prepare_creation(
         put(object, "status", new_status());
     }
     match resource.id {
-        Kind::Other if resource.kind == "Namespace" => {
+        Kind::Other if resource.is("Namespace") => {
             put(object, "spec.finalizers", json!(["kubernetes"]))
         }
+        Kind::Other if resource.is(schema::other_kinds::DEFINITION) => {
+            put(
+                object,
+                "metadata.finalizers",
+                json!([crate::controllers::definition::CLEANUP_FINALIZER]),
+            );
+            put(
+                object,
+                "status.conditions",
+                json!([{"type": "NamesAccepted", "status": "True"}, {"type": "Established", "status": "True"}]),
+            );
+        }
+        Kind::Other if resource.is("APIService") => put(
+            object,
+            "status.conditions",
+            json!([{"type": "Available", "status": "True"}]),
+        ),
         Kind::Pod => pods::admit_pod(store, resource, object)?,
         Kind::Service => services::assign_addresses(store, object),
         Kind::Job => prepare_job(object),
@@ -101,7 +118,7 @@ fn keep_fields_of_kind(store: &Store, resource: &Resource, live: &Value, new: &m
     match resource.id {
         Kind::Service => services::keep_addresses(store, live, new),
         Kind::Pod => pods::keep_admitted_fields(live, new),
-        Kind::Other if resource.kind == "Namespace" => keep_field(live, new, "spec"),
+        Kind::Other if resource.is("Namespace") => keep_field(live, new, "spec"),
         Kind::PersistentVolumeClaim => {
             for field in ["spec.storageClassName", "spec.volumeName"] {
                 put_default(new, field, at(live, field).clone());

@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::{
-    failure::Failure,
-    resource::{RESOURCES, Resource},
-};
+use crate::{failure::Failure, resource::Resource};
 
 pub(super) fn version_document() -> Value {
     let (major, rest) = schema::RELEASE
@@ -25,36 +22,55 @@ pub(super) fn api_versions() -> Value {
     json!({"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": []})
 }
 
-fn describe_group(group: &str, version: &str) -> Value {
-    let version = json!({"groupVersion": format!("{group}/{version}"), "version": version});
-    json!({"name": group, "versions": [version], "preferredVersion": version})
+/// Returns the versions of each group.
+fn list_groups(served: &[&Resource]) -> BTreeMap<&'static str, Vec<&'static str>> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for resource in served {
+        let versions = groups.entry(resource.group).or_default();
+        if !versions.contains(&resource.version) {
+            versions.push(resource.version);
+        }
+    }
+    groups
 }
 
-pub(super) fn api_groups() -> Value {
-    let all: BTreeMap<&str, &str> = RESOURCES.iter().map(|r| (r.group, r.version)).collect();
-    let groups: Vec<Value> = all
+fn describe_group(group: &str, versions: &[&str]) -> Value {
+    let versions: Value = versions
         .iter()
-        .filter(|(g, _)| !g.is_empty())
-        .map(|(g, v)| describe_group(g, v))
+        .map(|version| json!({"groupVersion": format!("{group}/{version}"), "version": version}))
+        .collect();
+    json!({"name": group, "preferredVersion": versions[0], "versions": versions})
+}
+
+pub(super) fn api_groups(served: &[&Resource]) -> Value {
+    let named = list_groups(served)
+        .into_iter()
+        .filter(|(group, _)| !group.is_empty());
+    let groups: Value = named
+        .map(|(group, versions)| describe_group(group, &versions))
         .collect();
     json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups})
 }
 
-pub(super) fn api_group(name: &str) -> Result<Value, Failure> {
-    let found = RESOURCES
-        .iter()
-        .find(|r| !name.is_empty() && r.group == name)
+pub(super) fn api_group(served: &[&Resource], name: &str) -> Result<Value, Failure> {
+    let versions = list_groups(served)
+        .remove(name)
         .ok_or_else(Failure::no_such_path)?;
-    let mut group = describe_group(found.group, found.version);
+    let mut group = describe_group(name, &versions);
     group["kind"] = "APIGroup".into();
     group["apiVersion"] = "v1".into();
     Ok(group)
 }
 
-pub(super) fn api_resources(group: &str, version: &str) -> Result<Value, Failure> {
+pub(super) fn api_resources(
+    served: &[&Resource],
+    group: &str,
+    version: &str,
+) -> Result<Value, Failure> {
     let of_group = || {
-        RESOURCES
+        served
             .iter()
+            .copied()
             .filter(|r| r.group == group && r.version == version)
     };
     let Some(first) = of_group().next() else {
@@ -68,18 +84,18 @@ pub(super) fn api_resources(group: &str, version: &str) -> Result<Value, Failure
 }
 
 /// Returns the core group or all others with their resources, for clients that ask for them in one document.
-pub(super) fn aggregated_groups(is_core: bool) -> Value {
-    let served = RESOURCES.iter().filter(|r| r.group.is_empty() == is_core);
-    let groups: BTreeMap<&str, &str> = served.map(|r| (r.group, r.version)).collect();
-    let describe = |(group, version): (&str, &str)| {
-        let resources = RESOURCES
-            .iter()
-            .filter(|r| r.group == group)
-            .map(describe_with_subresources);
-        let version = json!({"version": version, "resources": resources.collect::<Value>(), "freshness": "Current"});
-        json!({"metadata": {"name": group}, "versions": [version]})
-    };
-    let items: Value = groups.into_iter().map(describe).collect();
+pub(super) fn aggregated_groups(served: &[&Resource], is_core: bool) -> Value {
+    let mut items = vec![];
+    for (group, versions) in list_groups(served)
+        .into_iter()
+        .filter(|(group, _)| group.is_empty() == is_core)
+    {
+        let versions = versions.into_iter().map(|version| {
+            let resources = served.iter().copied().filter(|r| r.group == group && r.version == version);
+            json!({"version": version, "resources": resources.map(describe_with_subresources).collect::<Value>(), "freshness": "Current"})
+        });
+        items.push(json!({"metadata": {"name": group}, "versions": versions.collect::<Value>()}));
+    }
     json!({"kind": "APIGroupDiscoveryList", "apiVersion": "apidiscovery.k8s.io/v2", "metadata": {}, "items": items})
 }
 

@@ -37,8 +37,16 @@ impl Target {
     }
 }
 
+/// Returns the custom resources that are served.
+type ListCustom<'a> = &'a dyn Fn() -> Vec<&'static Resource>;
+
 /// Parses a path. `accept` selects the form of the discovery documents.
-pub(super) fn parse_path(path: &str, accept: &str) -> Result<Route, Failure> {
+pub(super) fn parse_path(
+    path: &str,
+    accept: &str,
+    list_custom: ListCustom<'_>,
+) -> Result<Route, Failure> {
+    let served = || [resource::list_builtin(), list_custom()].concat();
     let parts: Vec<String> = path
         .split('/')
         .filter(|part| !part.is_empty())
@@ -49,13 +57,15 @@ pub(super) fn parse_path(path: &str, accept: &str) -> Result<Route, Failure> {
         ["version"] => Ok(Route::Fixed(discovery::version_document())),
         ["livez" | "readyz" | "healthz"] => Ok(Route::Health),
         ["api" | "apis"] if accept.contains("as=APIGroupDiscoveryList") => Ok(Route::Fixed(
-            discovery::aggregated_groups(parts[0] == "api"),
+            discovery::aggregated_groups(&served(), parts[0] == "api"),
         )),
         ["api"] => Ok(Route::Fixed(discovery::api_versions())),
-        ["apis"] => Ok(Route::Fixed(discovery::api_groups())),
-        ["apis", group] => discovery::api_group(group).map(Route::Fixed),
-        ["api", version] => discovery::api_resources("", version).map(Route::Fixed),
-        ["apis", group, version] => discovery::api_resources(group, version).map(Route::Fixed),
+        ["apis"] => Ok(Route::Fixed(discovery::api_groups(&served()))),
+        ["apis", group] => discovery::api_group(&served(), group).map(Route::Fixed),
+        ["api", version] => discovery::api_resources(&served(), "", version).map(Route::Fixed),
+        ["apis", group, version] => {
+            discovery::api_resources(&served(), group, version).map(Route::Fixed)
+        }
         [
             "apis",
             "authorization.k8s.io",
@@ -65,26 +75,43 @@ pub(super) fn parse_path(path: &str, accept: &str) -> Result<Route, Failure> {
         | ["apis", "authentication.k8s.io", "v1", "selfsubjectreviews"] => {
             Ok(Route::Review(parts[3].to_owned()))
         }
-        ["api", version, ref rest @ ..] => parse_object_path("", version, rest),
-        ["apis", group, version, ref rest @ ..] => parse_object_path(group, version, rest),
+        ["api", version, ref rest @ ..] => parse_object_path("", version, rest, list_custom),
+        ["apis", group, version, ref rest @ ..] => {
+            parse_object_path(group, version, rest, list_custom)
+        }
         _ => Err(Failure::not_simulated(&format!("the path {path}"))),
     }
 }
 
-fn parse_object_path(group: &str, version: &str, rest: &[&str]) -> Result<Route, Failure> {
+fn parse_object_path(
+    group: &str,
+    version: &str,
+    rest: &[&str],
+    list_custom: ListCustom<'_>,
+) -> Result<Route, Failure> {
+    let find_resource = |plural: &str| {
+        let matches = |r: &Resource| r.plural == plural && r.group == group && r.version == version;
+        resource::find_any(|r| !r.is_custom && matches(r))
+            .or_else(|| list_custom().into_iter().find(|r| matches(r)))
+    };
     if let ["namespaces", namespace, plural, rest @ ..] = rest
-        && let Some(resource) =
-            resource::find_resource(group, version, plural).filter(|r| r.namespaced)
+        && let Some(resource) = find_resource(plural).filter(|r| r.namespaced)
     {
         return parse_target(resource, namespace, rest);
     }
     let (plural, rest) = rest
         .split_first()
         .expect("`parse_path` handles shorter paths");
-    match resource::find_resource(group, version, plural) {
+    match find_resource(plural) {
         // Namespaced objects have a path without their namespace only for lists.
         Some(resource) if resource.namespaced && !rest.is_empty() => Err(Failure::no_such_path()),
         Some(resource) => parse_target(resource, "", rest),
+        // A definition may add the resource later.
+        None if group.contains('.')
+            && resource::find_any(|r| !r.is_custom && r.group == group).is_none() =>
+        {
+            Err(Failure::no_such_path())
+        }
         None => {
             let resource = rest
                 .get(1)

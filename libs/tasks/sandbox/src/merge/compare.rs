@@ -55,7 +55,8 @@ fn is_empty(value: Option<&Value>) -> bool {
 
 impl Comparer {
     fn compare_values(&mut self, rule: MergeRule, old: Option<&Value>, new: Option<&Value>) {
-        if matches!(rule, MergeRule::Leaf) || (is_empty(old) && is_empty(new)) {
+        if matches!(rule.given(old).given(new), MergeRule::Leaf) || (is_empty(old) && is_empty(new))
+        {
             return self.compare_leaves(old, new);
         }
         if rule.is_list() {

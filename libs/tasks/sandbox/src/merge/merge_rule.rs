@@ -12,6 +12,8 @@ pub(crate) enum MergeRule {
     Struct(&'static TypeSchema),
     /// A map with any keys, and values of one schema.
     Map(&'static ValueSchema),
+    /// Without a schema: a map is merged by its keys, and anything else is a leaf.
+    Free,
     /// A list of unique scalars.
     Set,
     /// A list whose items are identified by keys.
@@ -25,6 +27,15 @@ impl MergeRule {
             Self::Leaf
         } else {
             Self::Struct(ty)
+        }
+    }
+
+    /// Returns the rule for an actual value, which only matters without a schema.
+    pub(crate) fn given(self, value: Option<&Value>) -> Self {
+        if matches!(self, Self::Free) && value.is_some_and(|value| !value.is_object()) {
+            Self::Leaf
+        } else {
+            self
         }
     }
 
@@ -57,6 +68,10 @@ impl MergeRule {
     /// Returns the rule for a field; fields that the schema does not have are leaves.
     pub(crate) fn field(self, name: &str) -> Self {
         match self {
+            Self::Struct(ty) if ty.is_open => {
+                ty.fields.get(name).map_or(Self::Free, Self::for_value)
+            }
+            Self::Free => Self::Free,
             Self::Struct(ty) => ty.fields.get(name).map_or(Self::Leaf, Self::for_value),
             Self::Map(values) => Self::for_value(values),
             _ => Self::Leaf,

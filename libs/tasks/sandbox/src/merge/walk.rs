@@ -14,9 +14,9 @@ pub(crate) fn collect_paths(rule: MergeRule, value: &Value) -> FieldSet {
 }
 
 fn collect_value(rule: MergeRule, value: &Value, path: &mut Vec<String>, set: &mut FieldSet) {
-    match rule {
+    match rule.given(Some(value)) {
         MergeRule::Leaf => set.insert(path),
-        MergeRule::Struct(_) | MergeRule::Map(_) => {
+        MergeRule::Struct(_) | MergeRule::Map(_) | MergeRule::Free => {
             for (key, child) in value.as_object().into_iter().flatten() {
                 path.push(format!("f:{key}"));
                 collect_value(rule.field(key), child, path, set);
@@ -54,7 +54,7 @@ fn as_list(value: &Value) -> &[Value] {
 pub(crate) fn check_items(rule: MergeRule, value: &Value, path: &str) -> Result<(), String> {
     match rule {
         MergeRule::Leaf => Ok(()),
-        MergeRule::Struct(_) | MergeRule::Map(_) => value
+        MergeRule::Struct(_) | MergeRule::Map(_) | MergeRule::Free => value
             .as_object()
             .into_iter()
             .flatten()
@@ -86,14 +86,14 @@ pub(crate) fn merge_values(
     live: Option<&Value>,
     applied: Option<&Value>,
 ) -> Option<Value> {
-    match (rule, live, applied) {
+    match (rule.given(applied), live, applied) {
         (_, None, None) => None,
         (MergeRule::Leaf, _, Some(applied)) => Some(applied.clone()),
         (_, Some(live), None) => Some(live.clone()),
         (MergeRule::Set | MergeRule::Keyed(..), live, applied) => {
             Some(Value::Array(merge_associative_lists(rule, live, applied)))
         }
-        (MergeRule::Struct(_) | MergeRule::Map(_), live, applied) => {
+        (MergeRule::Struct(_) | MergeRule::Map(_) | MergeRule::Free, live, applied) => {
             Some(merge_maps(rule, live, applied))
         }
     }
@@ -176,7 +176,7 @@ fn merge_associative_lists(
 /// Removes paths from an object; containers that become empty stay.
 pub(crate) fn remove_paths(rule: MergeRule, value: &Value, paths: &FieldSet) -> Value {
     match (rule, value) {
-        (MergeRule::Struct(_) | MergeRule::Map(_), Value::Object(map)) => {
+        (MergeRule::Struct(_) | MergeRule::Map(_) | MergeRule::Free, Value::Object(map)) => {
             let kept = map.iter().filter_map(|(key, child)| {
                 let element = format!("f:{key}");
                 Some((

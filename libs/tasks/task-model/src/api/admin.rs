@@ -107,6 +107,9 @@ pub struct AuditPage {
 pub struct NamespaceState {
     /// Its name.
     pub name: String,
+    /// Its uid, by which a client can tell whether it is connected to the same cluster. Empty if it is unknown.
+    #[serde(default)]
+    pub uid: String,
     /// Why tasks cannot use it, for example because it does not exist.
     pub problem: Option<String>,
     /// Its quotas.

@@ -26,6 +26,9 @@ pub struct FollowReport {
     pub branch: String,
     /// Path of the manifests in the repository.
     pub path: String,
+    /// Chart or other repository from which the objects come; empty if they come from `path` in `repository`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub source: String,
     /// Folder with the file of Argo CD that defines the task; empty if options define it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub apps: String,
@@ -52,6 +55,9 @@ pub struct FollowReport {
 impl FollowReport {
     /// Describes the source, for example `charts/shop in https://git.example/shop.git, branch main`.
     pub fn describe_source(&self) -> String {
+        if !self.source.is_empty() {
+            return self.source.clone();
+        }
         let branch = if self.branch.is_empty() {
             String::new()
         } else {

@@ -116,6 +116,9 @@ pub struct CurrentSession {
     /// Namespace of objects that name none.
     #[serde(default)]
     pub namespace: String,
+    /// True if the tenant's tasks may contain every kind.
+    #[serde(default)]
+    pub cluster_wide: bool,
 }
 
 impl CurrentSession {

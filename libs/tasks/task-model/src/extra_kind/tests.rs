@@ -34,6 +34,7 @@ fn a_kind_matches_only_in_served_versions() {
         name,
         kind: "JobSet".into(),
         api_versions: vec!["jobset.x-k8s.io/v1alpha2".into()],
+        cluster_scoped: false,
     };
     assert!(kind.matches("jobset.x-k8s.io/v1alpha2", "JobSet"));
     assert!(!kind.matches("jobset.x-k8s.io/v1", "JobSet"));

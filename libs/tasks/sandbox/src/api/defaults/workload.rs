@@ -24,6 +24,16 @@ pub(super) fn set_deployment_defaults(object: &mut Value) {
     put_default(spec, "progressDeadlineSeconds", 600);
 }
 
+pub(super) fn set_daemon_set_defaults(object: &mut Value) {
+    let spec = get_or_insert(object, "spec");
+    put_default(spec, "updateStrategy.type", "RollingUpdate");
+    if at(spec, "updateStrategy.type") == "RollingUpdate" {
+        put_default(spec, "updateStrategy.rollingUpdate.maxUnavailable", 1);
+        put_default(spec, "updateStrategy.rollingUpdate.maxSurge", 0);
+    }
+    put_default(spec, "revisionHistoryLimit", 10);
+}
+
 pub(super) fn set_stateful_set_defaults(object: &mut Value) {
     let spec = get_or_insert(object, "spec");
     put_default(spec, "podManagementPolicy", "OrderedReady");

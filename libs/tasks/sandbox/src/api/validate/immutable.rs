@@ -34,9 +34,7 @@ pub(super) fn check_unchanged(
                 "cannot change roleRef",
             ));
         }
-        Kind::Other if resource.kind == "ReplicaSet" => {
-            require_same(&["spec.selector"], live, new, causes)
-        }
+        Kind::DaemonSet | Kind::ReplicaSet => require_same(&["spec.selector"], live, new, causes),
         Kind::CronJob
         | Kind::HorizontalPodAutoscaler
         | Kind::Ingress

@@ -29,6 +29,8 @@ pub(super) fn check_kind(resource: &Resource, object: &Value, causes: &mut Vec<C
         Kind::NetworkPolicy
         | Kind::Pod
         | Kind::PodDisruptionBudget
+        | Kind::DaemonSet
+        | Kind::ReplicaSet
         | Kind::Role
         | Kind::RoleBinding
         | Kind::ServiceAccount

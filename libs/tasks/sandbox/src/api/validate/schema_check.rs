@@ -25,7 +25,7 @@ pub(super) fn find_unknown_fields(resource: &Resource, object: &Value) -> Vec<St
             .map(|(name, _)| name);
         found.extend(
             names
-                .filter(|name| !ty.fields.contains_key(*name))
+                .filter(|name| !ty.is_open && !ty.fields.contains_key(*name))
                 .map(|name| format!("{path}.{name}")),
         );
     });

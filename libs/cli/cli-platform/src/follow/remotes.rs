@@ -1,0 +1,223 @@
+//! The Git repositories and charts that a round of checks reads. Each is asked at most once per round, when a task first
+//! needs it, so one that does not answer holds up only its own tasks.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use cli_base::failure::Failure;
+use parking_lot::Mutex;
+use tokio::sync::OnceCell;
+
+use super::{
+    address::Address, branches::Branches, repository::Repository, snapshot::Head, subject::Subject,
+};
+use crate::{
+    argo::{GitRevision, Origin},
+    rendering::repository::{ChartIndex, ChartReference, PulledChart},
+};
+
+/// Limits the tasks whose sources are downloaded at the same time, because each runs programs.
+static DOWNLOADS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(8);
+
+/// Results that several tasks share.
+struct Memo<K, V>(Mutex<BTreeMap<K, Arc<MemoCell<V>>>>);
+
+type MemoCell<V> = OnceCell<Result<Arc<V>, Failure>>;
+
+/// The repositories as one round sees them.
+pub(super) struct Remotes {
+    followed: Arc<Branches>,
+    /// Branch or tag of the command.
+    branch: Option<String>,
+    earlier: Mutex<Downloads>,
+    downloads: Mutex<Downloads>,
+    branches: Memo<String, Branches>,
+    indexes: Memo<String, ChartIndex>,
+    charts: Memo<ChartReference, PulledChart>,
+}
+
+/// What the next round can use again.
+#[derive(Clone, Default)]
+pub(super) struct Downloads {
+    clones: BTreeMap<String, Arc<Repository>>,
+    /// Only those with an exact version.
+    charts: BTreeMap<ChartReference, Arc<PulledChart>>,
+}
+
+/// The versions of a task's sources in one round.
+#[derive(Clone)]
+pub(super) struct Versions {
+    /// Newest commit of the first source in Git, or else of the followed repository.
+    pub head: Arc<Head>,
+    /// One for each source.
+    pub sources: Vec<SourceVersion>,
+}
+
+#[derive(Clone)]
+pub(super) enum SourceVersion {
+    /// The source is in [`Versions::head`].
+    Main,
+    Git(Arc<Head>),
+    Chart(Arc<PulledChart>),
+}
+
+impl Remotes {
+    /// `earlier` are the downloads of the last round.
+    pub(super) fn new(
+        followed: Arc<Branches>,
+        branch: Option<&str>,
+        earlier: Downloads,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            followed,
+            branch: branch.map(str::to_owned),
+            earlier: Mutex::new(earlier),
+            downloads: Mutex::default(),
+            branches: Memo::new(),
+            indexes: Memo::new(),
+            charts: Memo::new(),
+        })
+    }
+
+    /// Returns the downloads for the next round. With `drops_unused`, only those that this round has needed.
+    pub(super) fn list_downloads(&self, drops_unused: bool) -> Downloads {
+        let mut all = if drops_unused {
+            Downloads::default()
+        } else {
+            self.earlier.lock().clone()
+        };
+        let own = self.downloads.lock().clone();
+        all.clones.extend(own.clones);
+        all.charts.extend(own.charts);
+        all
+    }
+
+    /// Returns the newest commit of the command's own branch.
+    pub(super) fn find_followed_head(&self) -> Result<Arc<Head>, Failure> {
+        self.followed.find_head(self.branch.as_deref())
+    }
+
+    pub(super) async fn find_head(&self, revision: &GitRevision) -> Result<Arc<Head>, Failure> {
+        let Some(address) = &revision.repository else {
+            return self.followed.find_head(revision.name.as_deref());
+        };
+
+        let read = async || {
+            let known = self.earlier.lock().clones.get(address).cloned();
+            let repository = known.map_or_else(|| Repository::new(Address(address.clone())), Ok)?;
+            self.downloads
+                .lock()
+                .clones
+                .insert(address.clone(), repository.clone());
+            Branches::read(&repository).await
+        };
+        self.branches
+            .get(address, read)
+            .await?
+            .find_head(revision.name.as_deref())
+    }
+
+    pub(super) async fn find_main_head(&self, subject: &Subject) -> Result<Arc<Head>, Failure> {
+        match subject.find_main_revision() {
+            Some(revision) => self.find_head(revision).await,
+            None => self.find_followed_head(),
+        }
+    }
+
+    /// # Errors
+    /// If a repository does not answer, or lacks the version.
+    pub(super) async fn find_versions(&self, subject: &Subject) -> Result<Versions, Failure> {
+        let _turn = if subject.has_outside_source() {
+            DOWNLOADS.acquire().await.ok()
+        } else {
+            None
+        };
+        let mut versions = Versions {
+            head: self.find_main_head(subject).await?,
+            sources: vec![],
+        };
+
+        for source in &subject.sources {
+            versions.sources.push(match &source.origin {
+                Origin::Git { revision, .. } if Some(revision) == subject.find_main_revision() => {
+                    SourceVersion::Main
+                }
+                Origin::Git { revision, .. } => SourceVersion::Git(self.find_head(revision).await?),
+                Origin::Chart(reference) => {
+                    SourceVersion::Chart(Box::pin(self.pull_chart(reference)).await?)
+                }
+            });
+        }
+
+        Ok(versions)
+    }
+
+    async fn pull_chart(&self, reference: &ChartReference) -> Result<Arc<PulledChart>, Failure> {
+        let pull = async || {
+            if let Some(known) = self.earlier.lock().charts.get(reference) {
+                return Ok(known.clone());
+            }
+            if reference.is_in_registry() {
+                return Ok(Arc::new(reference.pull_from(None).await?));
+            }
+            let address = &reference.repository;
+            let index = self
+                .indexes
+                .get(address, async || {
+                    Ok(Arc::new(ChartIndex::read(address).await?))
+                })
+                .await?;
+            Ok(Arc::new(reference.pull_from(Some(&index)).await?))
+        };
+
+        let chart = self.charts.get(reference, pull).await?;
+        if reference.is_exact() {
+            self.downloads
+                .lock()
+                .charts
+                .insert(reference.clone(), chart.clone());
+        }
+        Ok(chart)
+    }
+}
+
+impl Versions {
+    /// Returns the commits and digests of the sources besides the head.
+    pub(super) fn list_pins(&self) -> Vec<&str> {
+        let pins = self.sources.iter().filter_map(|source| match source {
+            SourceVersion::Main => None,
+            SourceVersion::Git(head) => Some(head.commit()),
+            SourceVersion::Chart(chart) => Some(chart.digest.as_str()),
+        });
+        pins.collect()
+    }
+
+    /// Returns the charts, for the history.
+    pub(super) fn describe_charts(&self) -> String {
+        let charts = self.sources.iter().filter_map(|source| match source {
+            SourceVersion::Chart(chart) => Some(chart.description.as_str()),
+            SourceVersion::Main | SourceVersion::Git(_) => None,
+        });
+        task_model::provenance::shorten_text(&charts.collect::<Vec<_>>().join("; "))
+    }
+}
+
+impl<K: Ord + Clone, V> Memo<K, V> {
+    fn new() -> Self {
+        Self(Mutex::default())
+    }
+
+    async fn get(
+        &self,
+        key: &K,
+        read: impl AsyncFnOnce() -> Result<Arc<V>, Failure>,
+    ) -> Result<Arc<V>, Failure> {
+        let cell = self.0.lock().entry(key.clone()).or_default().clone();
+        let result = cell.get_or_init(|| read()).await;
+        result.as_ref().map(Arc::clone).map_err(copy_failure)
+    }
+}
+
+/// Returns a failure with the same texts.
+pub(super) fn copy_failure(failure: &Failure) -> Failure {
+    Failure::failed(failure.message()).with_summary(failure.summary())
+}

@@ -16,6 +16,8 @@ use crate::{
     up::binary,
 };
 
+mod large_chart;
+
 const APPLICATIONS: usize = 40;
 /// Number of commands that run at the same time.
 const CONCURRENCY: usize = 4;
@@ -115,7 +117,9 @@ pub async fn measure(rounds: usize) -> Result<Vec<Row>> {
         goal,
         met: own / other <= limit,
     };
-    Ok(vec![
+    drop(bench);
+
+    let mut rows = vec![
         compare(
             "files",
             files,
@@ -133,7 +137,9 @@ pub async fn measure(rounds: usize) -> Result<Vec<Row>> {
             "≤ 0.4",
             0.4,
         ),
-    ])
+    ];
+    rows.extend(large_chart::measure(rounds).await?);
+    Ok(rows)
 }
 
 impl Bench {

@@ -87,7 +87,9 @@ pub struct UpOptions {
     #[arg(long)]
     pub insecure: bool,
     /// Let tasks contain every kind, in every namespace except Marea's own. They act as the cluster's administrator.
-    #[arg(long)]
+    ///
+    /// With tokens, use `marea tenant set NAME --cluster-wide` instead.
+    #[arg(long, conflicts_with = "admin_token")]
     pub cluster_wide: bool,
     /// Allow web pages of this origin to read contests and to cast ballots; may be repeated.
     #[arg(

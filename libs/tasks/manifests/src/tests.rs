@@ -7,6 +7,7 @@ use uuid::Uuid;
 use crate::{Defaults, Rendering, render};
 
 mod bad;
+mod cluster_wide;
 mod complete;
 mod dependencies;
 mod extra_kinds;

@@ -84,12 +84,21 @@ impl Up {
 
     /// Starts it without a data folder, for the cluster in the context `test` of a kubeconfig.
     pub fn on_cluster(kubeconfig: &Path, base: &Path) -> Self {
+        Self::on_cluster_with(kubeconfig, base, &[])
+    }
+
+    /// Like [`Self::on_cluster`], with further options.
+    pub fn on_cluster_with(kubeconfig: &Path, base: &Path, more: &[&str]) -> Self {
         let mut command = command("http://127.0.0.1:1");
         // The containers are simulated, and need not stay up.
         command
             .env("KUBECONFIG", kubeconfig)
             .env("MAREA_STABLE_SECONDS", "0");
-        Self::spawn(command, base, &["--ephemeral", "--kube-context", "test"])
+        Self::spawn(
+            command,
+            base,
+            &[&["--ephemeral", "--kube-context", "test"], more].concat(),
+        )
     }
 
     /// Starts it without a data folder, with these environment variables.

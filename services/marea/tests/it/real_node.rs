@@ -7,6 +7,7 @@ mod health;
 mod heavy_work;
 mod images;
 mod kills;
+mod kueue;
 mod limits;
 mod nodes;
 mod own_files;

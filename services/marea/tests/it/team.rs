@@ -1,9 +1,13 @@
 //! A team's day: commits, charts and overlays, the history, lifetimes, and events for a receiver on loopback.
 
+mod application_trees;
 mod applications;
 mod argo_rules;
+mod chart_repository;
 mod charts;
 mod checkouts;
+mod cluster_wide;
+mod cluster_wide_rights;
 mod error_rate;
 mod events;
 mod follow;
@@ -56,16 +60,32 @@ impl Team {
     }
 
     /// Starts it for a real cluster, with the real `helm` and `kubectl`.
-    fn on_cluster(cluster: &Kubernetes) -> Option<Self> {
+    fn on_cluster(cluster: &Kubernetes, options: &[&str]) -> Option<Self> {
         let programs = testkit::find_programs(["helm", "kubectl"])?;
         let folder = tempfile::tempdir().expect("a folder");
-        let up = Up::on_cluster(&cluster.kubeconfig(), &folder.path().join("up"));
+        let up = Up::on_cluster_with(&cluster.kubeconfig(), &folder.path().join("up"), options);
         fs::create_dir(folder.path().join("work")).expect("made");
 
         let variables = vec![
             ("KUBECONFIG", cluster.kubeconfig()),
             ("HOME", folder.path().to_owned()),
         ];
+        Some(Self {
+            up,
+            folder,
+            path: prepend_programs(&programs),
+            variables,
+        })
+    }
+
+    /// Starts a server whose tenant may apply every kind, for a user with Helm and kubectl.
+    fn cluster_wide() -> Option<Self> {
+        let programs = testkit::find_programs(["helm", "kubectl"])?;
+        let folder = tempfile::tempdir().expect("a folder");
+        let up = Up::start(&folder.path().join("up"), &["--cluster-wide"]);
+        fs::create_dir(folder.path().join("work")).expect("made");
+
+        let variables = vec![("HOME", folder.path().to_owned())];
         Some(Self {
             up,
             folder,

@@ -208,7 +208,10 @@ async fn fill_with_helm(
         helm.arg("template").arg(chart.path()),
         "fill in its template",
     )
-    .await?;
+    .await;
+    // The template sees no secret, so everybody may read the cause.
+    let printed = printed
+        .map_err(|failure| Failure::failed(task_model::text::join_lines(failure.message())))?;
     let filled = parse_documents(&printed).pop().unwrap_or_default()["filled"].take();
     serde_json::from_value(filled)
         .map_err(|_| Failure::failed("its template has an `end` without a beginning"))

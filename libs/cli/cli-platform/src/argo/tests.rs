@@ -321,3 +321,239 @@ fn the_image_updater_is_accepted_only_if_it_writes_to_git() {
         [false, false, true]
     );
 }
+
+#[test]
+fn a_pattern_covers_only_its_own_hosts_and_paths() {
+    for (pattern, address, expected) in [
+        (
+            "https://git.example/team",
+            "https://git.example/team/shop.git",
+            true,
+        ),
+        (
+            "https://git.example/team",
+            "git@git.example:team/shop.git",
+            true,
+        ),
+        ("git.example", "ssh://git@git.example/team/shop", true),
+        ("https://*.example/*", "https://charts.example/stable", true),
+        ("*", "oci://registry.example/charts", true),
+        ("file:///srv/git", "/srv/git/shop", true),
+        (
+            "https://git.example/team",
+            "https://git.example/team-b/shop",
+            false,
+        ),
+        (
+            "https://git.example/team",
+            "https://git.example/team/../other",
+            false,
+        ),
+        (
+            "https://git.example/team",
+            "https://git.example/team/%2e%2e/other",
+            false,
+        ),
+        (
+            "https://git.example/team",
+            "http://git.example/team/shop",
+            false,
+        ),
+        (
+            "https://git.example",
+            "https://git.example@other.test/shop",
+            false,
+        ),
+        (
+            "https://git.example",
+            "https://other.test#@git.example/shop",
+            false,
+        ),
+        (
+            "https://git.example",
+            "https://git.example:8443/shop",
+            false,
+        ),
+        (
+            "https://*.example/*",
+            "https://other.test/a.example/shop",
+            false,
+        ),
+        ("*", "file:///home/shop", false),
+        ("*", "/home/shop", false),
+        ("*", "shop/a@b:c", false),
+        ("*", "ext::sh -c id", false),
+        ("*", "--upload-pack=a@b:c", false),
+        ("", "/home/shop", false),
+    ] {
+        assert_eq!(
+            is_allowed(&[pattern.to_owned()], address),
+            expected,
+            "{pattern} {address}"
+        );
+    }
+}
+
+#[test]
+fn a_chart_is_found_in_each_spelling_of_its_repository() {
+    for (address, chart, expected) in [
+        (
+            "https://charts.example/",
+            json!("shop"),
+            "chart shop 1.* from https://charts.example",
+        ),
+        (
+            "registry.example/team",
+            json!("shop"),
+            "chart shop 1.* from oci://registry.example/team",
+        ),
+        (
+            "oci://registry.example/team/shop",
+            json!(null),
+            "chart shop 1.* from oci://registry.example/team",
+        ),
+    ] {
+        let application = read(json!({"spec": {"source": {"repoURL": address, "chart": chart, "targetRevision": "1.*"}}})).unwrap();
+        let Origin::Chart(found) = &application.sources[0].origin else {
+            panic!("{application:?}")
+        };
+        assert_eq!(found.to_string(), expected);
+    }
+
+    assert!(read(json!({"spec": {"source": {"repoURL": "registry.example/team", "chart": "../other/shop"}}})).is_err());
+}
+
+#[test]
+fn a_destination_is_mapped_by_its_name_or_address() {
+    let find = |destination: Value| {
+        read(json!({"spec": {"destination": destination}})).map(|application| application.target)
+    };
+    assert_eq!(
+        find(json!({"server": "https://pro.example/"})),
+        Ok(Some("pro".to_owned()))
+    );
+    assert_eq!(find(json!({"server": null, "name": "home"})), Ok(None));
+    assert_eq!(
+        find(json!({"server": null, "name": "pre"})),
+        Ok(Some("pre".to_owned()))
+    );
+    assert!(find(json!({"server": "https://other.example"})).is_err());
+}
+
+#[test]
+fn every_name_of_an_application_gives_a_task_of_its_own() {
+    let name = |application: &str| name_task(application).map(|task| task.to_string());
+    assert_eq!(name("pro.shop").as_deref(), Some("pro-shop"));
+    assert_eq!(name("0-base").as_deref(), Some("app-0-base"));
+    assert_ne!(
+        name(&"a".repeat(60)).unwrap(),
+        name(&"a".repeat(61)).unwrap()
+    );
+    assert_eq!(name("{{name}}"), None);
+}
+
+#[test]
+fn options_of_kustomize_replace_or_extend_those_of_the_file() {
+    let mut file = json!({"images": [{"name": "shop", "newName": "mirror/shop", "newTag": "1"}], "patches": [{"path": "a.yaml"}], "commonLabels": {"team": "a"}});
+    let options = json!({
+        "images": ["shop=*:2", "host:5000/cart@sha256:ab"],
+        "patches": [{"path": "b.yaml"}],
+        "components": ["missing"],
+        "ignoreMissingComponents": true,
+    });
+    edit_kustomization(&mut file, &options, |_| false).unwrap();
+    assert_eq!(
+        file["images"],
+        json!([{"name": "host:5000/cart", "digest": "sha256:ab"}, {"name": "shop", "newName": "mirror/shop", "newTag": "2"}])
+    );
+    assert_eq!(
+        (&file["patches"], &file["components"]),
+        (&json!([{"path": "a.yaml"}, {"path": "b.yaml"}]), &json!([]))
+    );
+    assert!(
+        edit_kustomization(&mut file, &json!({"commonLabels": {"team": "b"}}), |_| true).is_err()
+    );
+}
+
+/// A repository in which each file has its own path as `cluster.name`.
+struct SampleFiles;
+
+impl GitFiles for SampleFiles {
+    fn list_files<'a>(
+        &'a self,
+        _: &'a GitRevision,
+    ) -> futures::future::LocalBoxFuture<'a, Result<Vec<PathBuf>, Failure>> {
+        Box::pin(async {
+            Ok([
+                "pre/Red_1/config.json",
+                "pro/blue/config.json",
+                "pro/.hidden/a.yaml",
+            ]
+            .map(PathBuf::from)
+            .into())
+        })
+    }
+
+    fn read_files<'a>(
+        &'a self,
+        _: &'a GitRevision,
+        paths: &'a [PathBuf],
+    ) -> futures::future::LocalBoxFuture<'a, Result<Vec<Value>, Failure>> {
+        Box::pin(async move {
+            Ok(paths
+                .iter()
+                .map(|path| json!({"cluster": {"name": path}}))
+                .collect())
+        })
+    }
+}
+
+#[tokio::test]
+async fn generators_give_the_parameters_of_argo_cd() {
+    let stages = json!({"list": {"elements": [{"stage": "pre"}, {"stage": "pro"}]}});
+    let folders = json!({"git": {"repoURL": REPOSITORY, "directories": [{"path": "{{stage}}/*"}], "values": {"own": "{{path[1]}}"}}});
+    let files = json!({"git": {"repoURL": REPOSITORY, "files": [{"path": "pro/*.json"}]}});
+    let rules = ReadingRules {
+        own_addresses: &["git.example/shop".to_owned()],
+        ..ReadingRules::default()
+    };
+    let expand = async |generator: Value, name: &str| {
+        let set =
+            json!({"spec": {"generators": [generator], "template": {"metadata": {"name": name}}}});
+        let applications =
+            expand_set(&set, &rules, &SampleFiles, &mut TemplateCache::default()).await;
+        applications.map(|all| {
+            all.iter()
+                .map(|one| one["metadata"]["name"].clone())
+                .collect::<Vec<_>>()
+        })
+    };
+
+    let names = expand(
+        json!({"matrix": {"generators": [stages, folders]}}),
+        "{{ stage }} {{path.basenameNormalized}} {{values.own}} {{other}}",
+    )
+    .await;
+    assert_eq!(
+        names.unwrap(),
+        ["pre red-1 Red_1 {{other}}", "pro blue blue {{other}}"]
+    );
+    assert_eq!(
+        expand(files, "{{cluster.name}} {{path}} {{path.filename}}")
+            .await
+            .unwrap(),
+        ["pro/blue/config.json pro/blue config.json"]
+    );
+    for unknown in [
+        json!({"clusters": {}}),
+        json!({"list": {"elements": [{}]}, "selector": {"matchLabels": {"a": "b"}}}),
+    ] {
+        assert!(
+            expand(unknown, "name")
+                .await
+                .unwrap_err()
+                .message()
+                .contains("cannot honor the generator")
+        );
+    }
+}

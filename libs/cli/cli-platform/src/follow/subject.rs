@@ -93,10 +93,15 @@ impl Subject {
             Some(chart) => Origin::Chart(chart),
             None => build_origin(command.find_branch(), &command.path),
         };
-        Ok(Self {
-            recursive: command.recursive,
-            ..Self::new(name, vec![Source::new(origin)]).with_options(command)
-        })
+
+        let mut subject = Self::new(name, vec![Source::new(origin)]).with_options(command);
+        subject.recursive = command.recursive;
+        if command.repository.is_none() {
+            for file in &mut subject.chart.values {
+                *file = std::path::absolute(&file)?;
+            }
+        }
+        Ok(subject)
     }
 
     /// Returns the task of another follower, as far as its report shows.

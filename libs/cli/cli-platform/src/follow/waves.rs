@@ -5,9 +5,12 @@ use std::{collections::BTreeMap, time::Duration};
 use cli_base::failure::Failure;
 use client::Client;
 use task_model::{State, TaskName, api::Accepted};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::timeout};
 
 use super::check::{HeadCheck, HeadState};
+
+/// Longest wait for another check. Two checks can wait for each other if a commit swaps their waves.
+const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// For each Application on the way from the folder, its name and the wave of the next one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -93,10 +96,15 @@ pub(super) async fn find_unfinished(
 
     for (name, sender) in earlier {
         let mut updates = sender.subscribe();
-        let mut progress = updates
-            .wait_for(|progress| *progress != Progress::Unknown)
-            .await
-            .map_or(Progress::Stuck, |known| known.clone());
+        let checked = timeout(
+            CHECK_TIMEOUT,
+            updates.wait_for(|progress| *progress != Progress::Unknown),
+        )
+        .await;
+        let mut progress = checked
+            .ok()
+            .and_then(Result::ok)
+            .map_or(Progress::Waiting, |known| known.clone());
         if found.is_none()
             && let Progress::Sent(sent) = &progress
             && let Some(end) = read_end(client, sent).await

@@ -25,6 +25,8 @@ pub struct InstallationOptions {
     pub storage_size: Option<&'static str>,
     /// Further variables of `marea up`.
     pub variables: Vec<(&'static str, String)>,
+    /// Lets tasks contain every kind.
+    pub is_cluster_wide: bool,
 }
 
 /// Marea with everything that computations need. Start it within [`in_own_network`](super::in_own_network).
@@ -107,6 +109,7 @@ impl NodeInstallation {
             .env_clear()
             .env("KUBECONFIG", cluster.kubeconfig())
             .envs(list_settings(&rabbit, &s3));
+        command.args(options.is_cluster_wide.then_some("--cluster-wide"));
         command.envs(options.variables);
         let marea = Process::start("marea up", command, &folder.path().join("log"));
         let installation = Self {

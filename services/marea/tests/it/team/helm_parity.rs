@@ -2,6 +2,7 @@
 //! objects. `TESTKIT_CHARTS` names a folder with other charts; a file `NAME.yaml` beside a chart has its values.
 
 mod own_charts;
+mod platform;
 mod snapshot;
 
 use std::{fs, panic::AssertUnwindSafe, path::PathBuf};
@@ -25,7 +26,7 @@ async fn a_chart_gives_the_objects_of_helm_and_keeps_its_generated_values() {
     let Some(cluster) = Kubernetes::start(KubernetesOptions::default()).await else {
         return;
     };
-    let Some(team) = Team::on_cluster(&cluster) else {
+    let Some(team) = Team::on_cluster(&cluster, &[]) else {
         return;
     };
     let folder = std::env::var_os("TESTKIT_CHARTS")

@@ -19,7 +19,7 @@ async fn a_commit_takes_edits_back_and_a_late_one_is_continued_without_its_hook(
     let Some(cluster) = Kubernetes::start(KubernetesOptions::default()).await else {
         return;
     };
-    let Some(team) = Team::on_cluster(&cluster) else {
+    let Some(team) = Team::on_cluster(&cluster, &[]) else {
         return;
     };
     let follow = |more: &str| team.run(&format!("{FOLLOW} --once --wait --repair{more}"));

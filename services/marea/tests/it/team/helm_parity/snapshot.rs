@@ -56,8 +56,53 @@ impl Snapshot {
         snapshot
     }
 
+    /// Returns the existing objects of these manifests, of any kind and in any namespace.
+    pub fn of_manifests(team: &Team, namespace: &str, manifests: &str) -> Self {
+        team.write("wanted.yaml", manifests);
+        ok(team.run_tool(
+            "kubectl",
+            &format!("config set-context --current --namespace {namespace}"),
+        ));
+        // Fails for kinds that are no longer served, but prints the others.
+        let listed = team
+            .run_tool(
+                "kubectl",
+                "get --filename wanted.yaml --ignore-not-found --output json",
+            )
+            .out;
+        let listed: Value = serde_json::from_str(&listed).unwrap_or_default();
+
+        let mut snapshot = Self(BTreeMap::new());
+        let objects = listed["items"]
+            .as_array()
+            .map_or(std::slice::from_ref(&listed), Vec::as_slice);
+        for object in objects.iter().filter(|object| object.is_object()) {
+            let name = format!(
+                "{}/{}/{}",
+                object["kind"], object["metadata"]["namespace"], object["metadata"]["name"]
+            )
+            .replace('"', "");
+            snapshot.add_fields(&name, "", object);
+        }
+        snapshot
+    }
+
+    /// Leaves out Jobs and Pods, which Helm's hooks replace or delete.
+    pub fn without_runs(mut self) -> Self {
+        self.0
+            .retain(|(object, _), _| !object.starts_with("Job/") && !object.starts_with("Pod/"));
+        self
+    }
+
     fn add_fields(&mut self, object: &str, path: &str, value: &Value) {
-        if OWN_FIELDS.iter().any(|own| path.starts_with(own))
+        // The cluster chooses these.
+        let is_assigned = ["/spec/clusterIP", "/spec/healthCheckNodePort"]
+            .iter()
+            .any(|own| path.starts_with(own))
+            || path.ends_with("/nodePort");
+        if (is_assigned && value != "None")
+            || path.ends_with("/deprecated.daemonset.template.generation")
+            || OWN_FIELDS.iter().any(|own| path.starts_with(own))
             || ["/marea.dev/", "/applyset.kubernetes.io/"]
                 .iter()
                 .any(|prefix| path.contains(prefix))

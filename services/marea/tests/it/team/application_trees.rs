@@ -1,0 +1,274 @@
+//! Applications with several sources, below other Applications and sets, in waves, and without automated sync.
+
+use serde_json::{Value, json};
+
+use super::{
+    Team, assert_says,
+    chart_repository::{ChartRepository, read_value},
+    commit_all, write_deployment, write_settings,
+};
+use crate::program::ok;
+
+const FOLLOW: &str = "follow . --apps apps --once --wait";
+
+/// Returns an automated Application. A source without `repoURL` is in the followed repository.
+fn build_application(team: &Team, name: &str, mut sources: Value) -> Value {
+    for source in sources
+        .as_array_mut()
+        .expect("a list")
+        .iter_mut()
+        .filter(|source| source["repoURL"].is_null())
+    {
+        source["repoURL"] = team.locate("").display().to_string().into();
+    }
+    json!({
+        "apiVersion": "argoproj.io/v1alpha1",
+        "kind": "Application",
+        "metadata": {"name": name},
+        "spec": {"sources": sources, "destination": {"namespace": "shop"}, "syncPolicy": {"automated": {"prune": true}}},
+    })
+}
+
+fn add_application(team: &Team, name: &str, sources: Value) {
+    team.write(
+        &format!("apps/{name}.yaml"),
+        &build_application(team, name, sources).to_string(),
+    );
+}
+
+fn list_tasks(team: &Team) -> String {
+    let mut names: Vec<_> = ok(team.run("list -o name"))
+        .lines()
+        .map(str::to_owned)
+        .collect();
+    names.sort();
+    names.join(" ")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn other_sources_need_permission_and_give_the_objects_of_argo_cd() {
+    let Some(team) = Team::cluster_wide() else {
+        return;
+    };
+    let repository = ChartRepository::start(&team).await;
+    repository.publish_shop(&team, "1.0.0");
+    team.write(
+        "../other/pinned/settings.yaml",
+        &write_settings("pinned", "first"),
+    );
+    let pinned = commit_all(&team.locate("../other"), "First");
+    team.write(
+        "../other/pinned/settings.yaml",
+        &write_settings("pinned", "second"),
+    );
+    commit_all(&team.locate("../other"), "Second");
+    let other = format!("file://{}/other", team.folder.path().display());
+
+    let chart = json!({"repoURL": repository.url, "chart": "shop", "targetRevision": "1.*", "helm": {"valueFiles": ["$own/values.yaml"]}});
+    add_application(&team, "pro.shop", json!([chart, {"ref": "own"}]));
+    team.write("values.yaml", "size: large");
+    add_application(
+        &team,
+        "pinned",
+        json!([{"repoURL": other, "path": "pinned", "targetRevision": pinned}]),
+    );
+    add_application(
+        &team,
+        "filtered",
+        json!([{"path": "plain", "directory": {"recurse": true, "include": "{a,deep/*}.yaml", "exclude": "*/old*"}}]),
+    );
+    for name in ["a", "b", "deep/c", "deep/old"] {
+        team.write(
+            &format!("plain/{name}.yaml"),
+            &write_settings(&name.replace('/', "-"), ""),
+        );
+    }
+    let options = json!({"namePrefix": "pro-", "images": ["shop=mirror/shop:2"], "replicas": [{"name": "web", "count": 3}]});
+    add_application(
+        &team,
+        "overlay",
+        json!([{"path": "overlay", "kustomize": options}]),
+    );
+    team.write(
+        "overlay/kustomization.yaml",
+        "{resources: [web.yaml], namePrefix: dev-}",
+    );
+    team.write("overlay/web.yaml", &write_deployment("shop:1", ""));
+    team.commit("First");
+
+    // A wildcard covers no folder of this computer.
+    let refused = team.run("follow . --apps apps --dry-run --allow-repo *");
+    assert_says(
+        &refused.out,
+        &[&format!("--allow-repo {other}"), "can carry 3 of 4"],
+    );
+    assert_eq!((refused.code, list_tasks(&team).as_str()), (1, ""));
+
+    let follow = format!(
+        "{FOLLOW} --allow-repo {other} --allow-repo {}",
+        repository.url
+    );
+    ok(team.run(&follow));
+    assert_eq!(read_value(&team, "pinned"), "first");
+    assert_says(
+        &ok(team.run("get pro-shop --rendered")),
+        &["name: pro.shop", "1.0.0 large"],
+    );
+    assert_says(
+        &ok(team.run("get overlay --rendered")),
+        &["name: pro-web", "mirror/shop:2", "replicas: 3"],
+    );
+    let objects = team.read_json("status filtered")["objects"].take();
+    assert_eq!(
+        objects
+            .as_array()
+            .expect("a list")
+            .iter()
+            .map(|object| &object["name"])
+            .collect::<Vec<_>>(),
+        ["a", "deep-c"]
+    );
+
+    team.write("values.yaml", "size: small");
+    team.commit("Second");
+    ok(team.run(&follow));
+    repository.publish_shop(&team, "1.1.0");
+    ok(team.run(&follow));
+    assert_eq!(read_value(&team, "pro-shop"), "1.1.0 small");
+    assert_eq!(
+        ["pro-shop", "pinned"]
+            .map(|task| team.read_json(&format!("status {task}"))["desired_revision"].take()),
+        [3, 1]
+    );
+}
+
+#[test]
+#[ignore = "servers"]
+fn a_chart_of_applications_and_a_set_run_in_the_order_of_their_waves() {
+    let Some(team) = Team::cluster_wide() else {
+        return;
+    };
+    add_application(&team, "root", json!([{"path": "root"}]));
+    team.write(
+        "root/Chart.yaml",
+        "{apiVersion: v2, name: root, version: 1.0.0}",
+    );
+    let mut database = build_application(&team, "database", json!([{"path": "database"}]));
+    database["metadata"]["annotations"]["argocd.argoproj.io/sync-wave"] = "-1".into();
+    team.write("root/templates/database.yaml", &database.to_string());
+    team.write("database/web.yaml", "kind: [");
+
+    let git = json!({"repoURL": team.locate(""), "directories": [{"path": "teams/*"}, {"path": "teams/old", "exclude": true}]});
+    let helm = json!({"parameters": [{"name": "stage", "value": "{{ .stage | upper }}"}]});
+    let template = build_application(
+        &team,
+        "{{ .stage }}-{{ .path.basename }}",
+        json!([{"path": "{{ .path.path }}", "helm": helm}]),
+    );
+    let matrix = json!({"generators": [{"list": {"elements": [{"stage": "pre"}, {"stage": "pro"}]}}, {"git": git}]});
+    let set = json!({
+        "apiVersion": "argoproj.io/v1alpha1",
+        "kind": "ApplicationSet",
+        "metadata": {"name": "teams"},
+        "spec": {"goTemplate": true, "generators": [{"matrix": matrix}], "template": {"metadata": template["metadata"], "spec": template["spec"]}},
+    });
+    team.write("root/set.json", &set.to_string());
+    team.write("root/templates/set.yaml", r#"{{ .Files.Get "set.json" }}"#);
+    for name in ["red", "old"] {
+        team.write(
+            &format!("teams/{name}/Chart.yaml"),
+            "{apiVersion: v2, name: team, version: 1.0.0}",
+        );
+        team.write(
+            &format!("teams/{name}/templates/settings.yaml"),
+            &write_settings("{{ .Release.Name }}", "{{ .Values.stage }}"),
+        );
+    }
+    team.commit("First");
+
+    assert_says(
+        &team.run(FOLLOW).err,
+        &["waiting for database, which has an earlier sync wave and does not run"],
+    );
+    assert_eq!(list_tasks(&team), "");
+    assert_says(
+        &ok(team.run("list")),
+        &["not valid YAML", "pre-red", "waiting", "leads to 2"],
+    );
+
+    team.write("database/web.yaml", &write_deployment("database:1", ""));
+    team.commit("Second");
+    ok(team.run(FOLLOW));
+    assert_eq!(list_tasks(&team), "database pre-red pro-red");
+    assert_eq!(read_value(&team, "pro-red"), "PRO");
+    let read_time = |task: &str, key: &str| {
+        team.read_json(&format!("status {task}"))[key]
+            .as_str()
+            .expect("a time")
+            .parse::<jiff::Timestamp>()
+            .unwrap()
+    };
+    assert!(read_time("database", "updated") <= read_time("pre-red", "created"));
+}
+
+#[tokio::test]
+async fn without_automated_sync_only_the_approved_commit_is_released_and_only_once() {
+    let team = Team::start(&[]);
+    let mut application = build_application(&team, "billing", json!([{"path": "billing"}]));
+    application["spec"]["syncPolicy"] = Value::Null;
+    team.write("apps/billing.yaml", &application.to_string());
+    let commit = |value: &str| {
+        team.write("billing/settings.yaml", &write_settings("billing", value));
+        team.commit(value)
+    };
+
+    let first = commit("first");
+    ok(team.run(FOLLOW));
+    assert_eq!(list_tasks(&team), "");
+    assert_says(
+        &ok(team.run("status billing")),
+        &["behind", "create ConfigMap/billing", &first[..8]],
+    );
+    assert_says(
+        &team.run("approve billing --commit 0123abcd").err,
+        &["give its full id"],
+    );
+
+    ok(team.run(&format!("approve billing --commit {}", &first[..8])));
+    let second = commit("second");
+    ok(team.run(FOLLOW));
+    assert_eq!(read_value(&team, "billing"), "first");
+    assert_says(
+        &ok(team.run("status billing")),
+        &["behind", "\"first\" → \"second\""],
+    );
+    assert_says(&team.run("approve billing").err, &["no canary"]);
+
+    let page = testkit::http()
+        .get(format!("{}/tasks/billing", team.up.server))
+        .send()
+        .await
+        .expect("it runs");
+    assert_says(
+        &page.text().await.expect("text"),
+        &["Release commit", &second],
+    );
+
+    // The approval was given for another Application.
+    ok(team.run(&format!("approve billing --commit {second}")));
+    application["spec"]["destination"]["namespace"] = "other".into();
+    team.write("apps/billing.yaml", &application.to_string());
+    team.commit("Move");
+    assert_says(&ok(team.run(FOLLOW)), &["is void"]);
+    assert_eq!(read_value(&team, "billing"), "first");
+
+    // No follower has seen this commit yet.
+    application["spec"]["destination"]["namespace"] = "shop".into();
+    team.write("apps/billing.yaml", &application.to_string());
+    ok(team.run(&format!("approve billing --commit {}", commit("third"))));
+    ok(team.run(FOLLOW));
+    commit("fourth");
+    ok(team.run(FOLLOW));
+    assert_eq!(read_value(&team, "billing"), "third");
+}

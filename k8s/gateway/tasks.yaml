@@ -15,6 +15,7 @@ spec:
         - path: {type: PathPrefix, value: /receivers}
         - path: {type: PathPrefix, value: /queue}
         - path: {type: PathPrefix, value: /usage}
+        - path: {type: PathPrefix, value: /applications}
         - path: {type: PathPrefix, value: /sessions}
         - path: {type: PathPrefix, value: /docs}
         - path: {type: PathPrefix, value: /openapi.json}

@@ -44,6 +44,8 @@ rules:
   resources:
   - deployments
   - statefulsets
+  - daemonsets
+  - replicasets
   verbs:
   - list
   - watch
@@ -252,6 +254,8 @@ rules:
   resources:
   - deployments
   - statefulsets
+  - daemonsets
+  - replicasets
   verbs:
   - get
   - list
@@ -319,19 +323,6 @@ rules:
   verbs:
   - get
   - list
-- apiGroups:
-  - apps
-  resources:
-  - replicasets
-  verbs:
-  - get
-  - list
-- apiGroups:
-  - apps
-  resources:
-  - daemonsets
-  verbs:
-  - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -234,6 +234,7 @@ data:
         location /receivers { proxy_pass http://entrypoint; }
         location /queue { proxy_pass http://entrypoint; }
         location /usage { proxy_pass http://entrypoint; }
+        location /applications { proxy_pass http://entrypoint; }
         location /sessions { proxy_pass http://entrypoint; }
         location /docs { proxy_pass http://entrypoint; }
         location /openapi.json { proxy_pass http://entrypoint; }
@@ -264,7 +265,7 @@ data:
     }
 kind: ConfigMap
 metadata:
-  name: front-5tht45d57h
+  name: front-78h8bddd9t
   namespace: "@namespace@"
 ---
 apiVersion: v1
@@ -1324,7 +1325,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: front-5tht45d57h
+          name: front-78h8bddd9t
         name: configuration
       - emptyDir:
           sizeLimit: 64Mi

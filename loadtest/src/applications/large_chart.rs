@@ -175,7 +175,8 @@ async fn create_administrator(installation: &TaskInstallation) -> Result<String>
         std::time::Duration::from_secs(30),
         put,
     )
-    .await?;
+    .await
+    .map_err(anyhow::Error::msg)?;
 
     let request = TokenRequest {
         tenant: tenant.name,

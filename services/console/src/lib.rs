@@ -203,7 +203,7 @@ pub fn routes_in_process(
             axum::routing::post(handlers::confirm::approve_canary),
         )
         .route(
-            "/applications/approve",
+            "/approve-commit",
             axum::routing::post(handlers::confirm::approve_commit),
         )
         .route(

@@ -15,6 +15,7 @@ const OWNERS: [(&str, &[&str]); 6] = [
             "receivers",
             "queue",
             "usage",
+            "applications",
             "sessions",
             "docs",
             "openapi.json",

@@ -45,7 +45,7 @@ pub(super) fn render_application(status: &ApplicationStatus) -> Html {
                 }
             }
             @if report.state == ApplicationState::Behind && status.approval.is_none() {
-                form method="post" action="/applications/approve" {
+                form method="post" action="/approve-commit" {
                     input type="hidden" name="name" value=(report.name);
                     input type="hidden" name="commit" value=(report.commit);
                     button.primary { "Release commit " (shorten_commit(&report.commit)) " of " (report.name) }

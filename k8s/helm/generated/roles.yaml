@@ -254,7 +254,6 @@ rules:
   resources:
   - deployments
   - statefulsets
-  - daemonsets
   - replicasets
   verbs:
   - get
@@ -323,6 +322,12 @@ rules:
   verbs:
   - get
   - list
+- apiGroups:
+  - apps
+  resources:
+  - daemonsets
+  verbs:
+  - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -18,7 +18,7 @@ rules:
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, update, patch, delete]
   - apiGroups: [apps]
-    resources: [deployments, statefulsets, daemonsets, replicasets]
+    resources: [deployments, statefulsets, replicasets]
     verbs: [get, list, watch, create, update, patch, delete]
   - apiGroups: [batch]
     resources: [jobs, cronjobs]
@@ -46,6 +46,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/log, events]
     verbs: [get, list]
+  # Leads from the pod of an operator to its task. `marea tenant set --allow daemonSet` grants more.
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    verbs: [get]
 ---
 # Permissions of cluster-applier itself: it watches the objects of tasks for their health, edits and deletions, reads
 # the namespace's labels and annotations, and impersonates the tenant's account. It cannot impersonate other accounts.

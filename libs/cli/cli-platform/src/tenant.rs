@@ -130,6 +130,8 @@ async fn set_tenant(
                     .put_tenant(
                         &Tenant {
                             extra_kinds: vec![],
+                            allow: &tenant.allow
+                                - &[task_model::access::Capability::DaemonSet].into(),
                             ..tenant.clone()
                         },
                         inherit_tasks,

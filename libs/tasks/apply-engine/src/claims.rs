@@ -71,6 +71,22 @@ pub(crate) async fn list_claims_of(
     Ok(claims)
 }
 
+/// Returns true if a StatefulSet of another tenant uses this claim.
+pub(crate) async fn is_claim_of_other_tenant(
+    cluster: &TaskApi,
+    claim: &task_model::ObjectRef,
+) -> Result<bool, StepError> {
+    let selector = format!(
+        "{0},{0}!={1}",
+        task_model::annotations::TENANT,
+        cluster.task.key.tenant
+    );
+    let sets = cluster
+        .list_selected(Kind::StatefulSet.definition(), &claim.namespace, &selector)
+        .await?;
+    Ok(sets.items.iter().any(|set| is_claim_of(&claim.name, set)))
+}
+
 /// Returns true if a namespace has a claim that may be the task's, although none of its revisions in use shows that: one of
 /// a StatefulSet, or one that an earlier task of its name has kept.
 pub(crate) async fn has_unlisted_claims(

@@ -11,7 +11,7 @@ use task_model::{ObjectRef, Problem, TaskKey, annotations, trial::COPY_LABEL};
 use crate::{
     StepError,
     api::{Accept, object_path},
-    claims::list_claims_of,
+    claims::{is_claim_of_other_tenant, list_claims_of},
     data_objects::has_claim_templates,
     desired::{DesiredObject, ObjectPair, Rerun},
     ownership::{Owner, find_owner, is_kept_for},
@@ -79,7 +79,8 @@ impl OwnerCheck {
                     "has the name of a temporary copy: rename it, or the object that is copied";
                 foreign.push(desired.locate_problem(Problem::error("already_exists", text)));
             } else if is_leftover_hook(desired, live)
-                || (desired.kind.is("Namespace") && parent::is_made_namespace(live))
+                || (desired.kind.is("Namespace")
+                    && parent::is_made_namespace(live, &self.cluster.task))
             {
                 desired.takeable_uid = Some(view::text(live, "/metadata/uid").to_owned());
             } else if matches!(
@@ -207,6 +208,11 @@ impl OwnerCheck {
             None if !desired.kind.is_namespaced && is_named_like_marea(&desired.object.name) => {
                 refuse("the installation of Marea")
             }
+            None if desired.kind.id == Kind::PersistentVolumeClaim
+                && is_claim_of_other_tenant(&self.cluster, &desired.object).await? =>
+            {
+                refuse("another tenant")
+            }
             None if is_cluster_wide => Ok(None),
             None => self.find_missing_permission(desired, live).await,
         }
@@ -265,22 +271,27 @@ impl OwnerCheck {
         desired: &DesiredObject,
         live: &Value,
     ) -> Result<bool, StepError> {
-        // The tenant's account may not read its Namespace.
+        // An ordinary tenant's account may not read its Namespace, and this process may read no other.
         let as_process = TaskApi {
             api: self.cluster.api.as_process(),
             ..self.cluster.clone()
         };
         let path = format!("/api/v1/namespaces/{}", desired.object.namespace);
 
-        let namespace = match as_process.get_object(&path, Accept::Metadata).await {
-            Err(error) if error.refusal().is_some() => Value::Null,
-            other => other?.unwrap_or_default(),
-        };
-        Ok(is_permitted(
-            view::annotation(&namespace, key),
-            desired,
-            live,
-        ))
+        for reader in [&as_process, &self.cluster] {
+            match reader.get_object(&path, Accept::Metadata).await {
+                Err(error) if error.refusal().is_some() => {}
+                other => {
+                    let namespace = other?.unwrap_or_default();
+                    return Ok(is_permitted(
+                        view::annotation(&namespace, key),
+                        desired,
+                        live,
+                    ));
+                }
+            }
+        }
+        Ok(false)
     }
 }
 

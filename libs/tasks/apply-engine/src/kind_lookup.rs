@@ -94,10 +94,14 @@ impl Engine {
                 }
             }
         }
+        if !problems.is_empty() {
+            return Err(StepError::Failed(problems));
+        }
+
         for namespace in &tenant.namespaces {
             let problem = find_pod_security_problem(&api, namespace, tenant.policy).await?;
             problems.extend(problem.map(|problem| problem.at("namespaces")));
-            for ExtraKind { name, .. } in &found {
+            for name in tenant.list_granted_kinds() {
                 let write = json!({"group": name.group(), "resource": name.plural(), "namespace": namespace, "verb": "patch"});
                 if !is_permitted(&account, write).await? {
                     let text = format!(

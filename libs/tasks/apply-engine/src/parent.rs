@@ -11,7 +11,7 @@ use crate::{
     api::{Accept, ApiResponse, Call, Conflicts, Error, WriteMode, object_path},
     desired::DesiredObject,
     records::{ApplyRecords, DATA_KEY, INTENTS_KEY, Intents, JobRecord},
-    task::{NAME_ANNOTATION, PARENT_LABEL},
+    task::{NAME_ANNOTATION, PARENT_LABEL, Task},
     task_api::TaskApi,
     view,
 };
@@ -47,7 +47,7 @@ impl Parents {
                 .refusal()
                 .is_some_and(crate::api::Refusal::lacks_namespace)
         {
-            make_namespace(maker, namespace).await?;
+            make_namespace(maker, namespace, &self.cluster.task).await?;
             return Ok(self.apply_parent(namespace, intents).await?.body);
         }
 
@@ -142,9 +142,13 @@ impl Parents {
 /// Field manager of the namespaces that Marea creates because they are missing.
 const NAMESPACE_MAKER: &str = "marea";
 
-async fn make_namespace(maker: &crate::api::Api, namespace: &str) -> Result<(), Error> {
-    let manifest =
-        json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
+async fn make_namespace(
+    maker: &crate::api::Api,
+    namespace: &str,
+    task: &Task,
+) -> Result<(), Error> {
+    let metadata = json!({"name": namespace, "labels": {annotations::TENANT: task.key.tenant}});
+    let manifest = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
     match maker
         .send(&Call::create(
             "/api/v1/namespaces",
@@ -158,9 +162,10 @@ async fn make_namespace(maker: &crate::api::Api, namespace: &str) -> Result<(), 
     }
 }
 
-/// Returns true for a live Namespace that Marea has created only because it was missing, and that no task has.
-pub(crate) fn is_made_namespace(live: &Value) -> bool {
+/// Returns true for a live Namespace that Marea has created only because the task's tenant lacked it, and that no task has.
+pub(crate) fn is_made_namespace(live: &Value, task: &Task) -> bool {
     view::label(live, annotations::TASK).is_empty()
+        && ["", task.key.tenant.as_str()].contains(&view::label(live, annotations::TENANT))
         && view::list(live, "/metadata/managedFields")
             .iter()
             .any(|entry| entry["manager"] == NAMESPACE_MAKER)

@@ -47,10 +47,7 @@ fn check_kind(object: &Object, tenant: &Tenant, report: &mut Report) {
         Kind::DaemonSet => {
             CapabilityCheck { tenant, report }.check_daemon_set(&root.get_or_absent("kind"))
         }
-        Kind::Role => {
-            rbac::check_role(&root, report);
-            CapabilityCheck { tenant, report }.check_role(&root);
-        }
+        Kind::Role => rbac::check_role(&root, report),
         Kind::RoleBinding => rbac::check_binding(&root, tenant, report),
         Kind::Secret => CapabilityCheck { tenant, report }.check_secret(&root),
         Kind::Service => CapabilityCheck { tenant, report }.check_service(&root),

@@ -184,6 +184,19 @@ impl Tenant {
         }
     }
 
+    /// Returns the kinds that an operator has to grant in the tenant's namespaces, beyond those of every tenant.
+    pub fn list_granted_kinds(&self) -> Vec<crate::ResourceName> {
+        let mut names: Vec<_> = self
+            .extra_kinds
+            .iter()
+            .map(|kind| kind.name.clone())
+            .collect();
+        if self.allow.contains(&Capability::DaemonSet) && self.service_account.is_some() {
+            names.extend("daemonsets.apps".parse().ok());
+        }
+        names
+    }
+
     /// Returns the namespace for objects that do not name one.
     pub fn default_namespace(&self) -> &str {
         self.namespaces.first().map_or("default", String::as_str)

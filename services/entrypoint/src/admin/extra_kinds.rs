@@ -15,7 +15,7 @@ impl EntrypointService {
     /// Returns the tenant with complete definitions of its extra kinds. Asks the cluster only if the kinds have
     /// changed, or the namespaces or the policy that they depend on.
     pub async fn complete_extra_kinds(&self, tenant: Tenant) -> Result<Tenant, HttpError> {
-        if tenant.extra_kinds.is_empty() && !tenant.cluster_wide {
+        if tenant.list_granted_kinds().is_empty() && !tenant.cluster_wide {
             return Ok(Tenant {
                 marea_namespace: None,
                 ..tenant
@@ -69,6 +69,7 @@ impl EntrypointService {
 /// Compares the extra kinds, and the settings that their definitions depend on.
 fn has_same_kinds(before: &Tenant, after: &Tenant) -> bool {
     before.extra_kinds == after.extra_kinds
+        && before.list_granted_kinds() == after.list_granted_kinds()
         && before.namespaces == after.namespaces
         && before.policy == after.policy
         && (before.cluster_wide, &before.marea_namespace)

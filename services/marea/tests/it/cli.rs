@@ -394,7 +394,7 @@ fn a_clean_file_is_exit_code_0_and_a_problem_names_its_line() {
     );
     let (_dir, path) = folder(
         "shop",
-        "apiVersion: v1\nkind: DaemonSet\nmetadata: {name: a}\n",
+        "apiVersion: v1\nkind: PersistentVolume\nmetadata: {name: a}\n",
     );
     let ran = marea(&["check", &path]);
     assert_eq!(ran.code, 1);
@@ -464,7 +464,7 @@ fn apply_checks_files_before_it_sends_them() {
     assert!(!ran.err.contains("--no-check"), "{}", ran.err);
     let (_dir, path) = folder(
         "shop",
-        "apiVersion: apps/v1\nkind: DaemonSet\nmetadata: {name: a}\n",
+        "apiVersion: v1\nkind: PersistentVolume\nmetadata: {name: a}\n",
     );
     let ran = marea(&["apply", "-f", &path]);
     assert!(

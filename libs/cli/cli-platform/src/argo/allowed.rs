@@ -61,7 +61,12 @@ pub fn is_allowed(patterns: &[String], address: &str) -> bool {
         .split_once(':')
         .is_some_and(|(host, _)| host.contains('@'));
     let is_relative = !start.is_empty() && !is_ssh && !address.contains("://");
-    let Some(address) = Place::parse(address).filter(|_| !is_relative) else {
+    // Git takes the text in brackets for the host, whatever follows.
+    if is_relative || address.contains(['[', ']']) {
+        return false;
+    }
+
+    let Some(address) = Place::parse(address) else {
         return false;
     };
     patterns

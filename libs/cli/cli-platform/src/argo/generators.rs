@@ -230,9 +230,11 @@ fn select_paths<'p>(
 ) -> Result<Vec<PathBuf>, Failure> {
     let mut patterns: Vec<(GlobMatcher, bool)> = vec![];
     for entry in items(entries) {
-        let glob = GlobBuilder::new(entry["path"].as_str().unwrap_or_default())
-            .literal_separator(are_folders)
-            .build();
+        let glob = GlobBuilder::new(&super::plain_files::join_stars(
+            entry["path"].as_str().unwrap_or_default(),
+        ))
+        .literal_separator(are_folders)
+        .build();
         patterns.push((
             glob.map_err(Failure::failed)?.compile_matcher(),
             entry["exclude"] == true,

@@ -32,7 +32,9 @@ impl FileFilter {
             if pattern.is_empty() {
                 None
             } else {
-                Glob::new(pattern).ok().map(|glob| glob.compile_matcher())
+                Glob::new(&join_stars(pattern))
+                    .ok()
+                    .map(|glob| glob.compile_matcher())
             }
         });
         move |path| {
@@ -40,6 +42,13 @@ impl FileFilter {
                 && !exclude.as_ref().is_some_and(|glob| glob.is_match(path))
         }
     }
+}
+
+/// In Argo CD's patterns, `**` means the same as `*`.
+pub(super) fn join_stars(pattern: &str) -> String {
+    let mut characters: Vec<_> = pattern.chars().collect();
+    characters.dedup_by(|next, previous| *next == '*' && *previous == '*');
+    characters.into_iter().collect()
 }
 
 /// Returns the files with manifests, named by their paths in the folder. Hidden ones count, links to folders do not.

@@ -382,6 +382,7 @@ fn a_pattern_covers_only_its_own_hosts_and_paths() {
         ("*", "file:///home/shop", false),
         ("*", "/home/shop", false),
         ("*", "shop/a@b:c", false),
+        ("*.example", "ssh://[other.test].git.example/shop", false),
         ("*", "ext::sh -c id", false),
         ("*", "--upload-pack=a@b:c", false),
         ("", "/home/shop", false),

@@ -56,6 +56,8 @@ pub(super) struct ApplicationReader {
     pub folder: Folder,
     pub children: ChildFinder,
     templates: TemplateCache,
+    /// The Applications of each set, which stay while it cannot be expanded.
+    generated: BTreeMap<String, Vec<Value>>,
 }
 
 impl ApplicationReader {
@@ -106,6 +108,8 @@ impl ApplicationReader {
                 )));
             }
         }
+        self.generated
+            .retain(|label, _| tree.seen.contains_key(label));
         for entry in open {
             tree.found.skip(
                 &entry.label,
@@ -156,19 +160,29 @@ impl ApplicationReader {
             let Entry {
                 content,
                 label,
-                place,
+                mut place,
             } = entry;
             if content["kind"] == "ApplicationSet" {
                 match Box::pin(expand_set(&content, rules, remotes, &mut self.templates)).await {
-                    // Argo CD does not order the Applications of a set.
-                    Ok(generated) => next.extend(generated.into_iter().map(|content| Entry {
-                        place: place.clone(),
-                        ..Entry::new(content, None, "", &place)
-                    })),
-                    Err(failure) => tree
-                        .found
-                        .skip(&label, Skip::Unsupported(failure.summary().to_owned())),
+                    Ok(generated) => drop(self.generated.insert(label.clone(), generated)),
+                    Err(failure) => {
+                        tree.found
+                            .skip(&label, Skip::Unsupported(failure.summary().to_owned()));
+                        place.failure = Some(Arc::new(failure));
+                    }
                 }
+
+                // Argo CD does not order the Applications of a set.
+                next.extend(
+                    self.generated
+                        .get(&label)
+                        .into_iter()
+                        .flatten()
+                        .map(|content| Entry {
+                            place: place.clone(),
+                            ..Entry::new(content.clone(), None, "", &place)
+                        }),
+                );
                 continue;
             }
             match read_application(&content, rules) {

@@ -36,8 +36,10 @@ pub(super) async fn find_approved_head(
 
     let is_same = match &commit.definitions {
         _ if !approval.definition.is_empty() => {
-            approval.definition == subject.hash_definition(versions)
+            approval.definition == subject.hash_for_approval(versions)
         }
+        // Nobody has seen the versions of the other sources.
+        _ if !versions.list_pins().is_empty() => false,
         Some(definitions) if definitions.knows_commit(&approval.commit).await? => definitions
             .list_equal_commits(&approval.commit, &subject.definition)
             .await?

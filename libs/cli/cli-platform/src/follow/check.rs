@@ -56,7 +56,9 @@ pub(super) struct HeadCheck {
     pub has_new_children: bool,
     /// True if the check was about an approved commit, and the branch has a newer one.
     pub is_for_earlier_commit: bool,
-    /// See [`Fingerprint::definition`](super::fingerprint::Fingerprint::definition).
+    /// True if the task waits for another one to give up an object.
+    pub awaits_owner: bool,
+    /// See [`Subject::hash_for_approval`](super::subject::Subject::hash_for_approval).
     pub definition: String,
 }
 
@@ -72,6 +74,7 @@ impl HeadCheck {
             may_prune_later: false,
             has_new_children: false,
             is_for_earlier_commit: false,
+            awaits_owner: false,
             definition: String::new(),
         }
     }
@@ -185,11 +188,11 @@ impl HeadCheck {
             }
             None => "waiting until this is solved".to_owned(),
         };
-        Self::new(
-            state,
-            &format!("{detail}: {}", join_lines(&obstacle.text)),
-            change,
-        )
+        let detail = format!("{detail}: {}", join_lines(&obstacle.text));
+        Self {
+            awaits_owner: obstacle.has_other_owner,
+            ..Self::new(state, &detail, change)
+        }
     }
 
     /// Notes a further revision with the same files. `effect` follows the word "which".

@@ -72,6 +72,11 @@ impl Checkout {
             .insert(format!(":(top,{magic}){escaped}{pattern}"));
     }
 
+    /// Watches the same paths as another checkout of this commit.
+    pub(super) fn watch_like(&mut self, other: &Self) {
+        self.pathspecs.extend(other.list_pathspecs());
+    }
+
     /// Returns the watched paths as pathspecs of Git.
     pub(super) fn list_pathspecs(&self) -> Vec<String> {
         self.pathspecs.iter().cloned().collect()

@@ -33,6 +33,8 @@ const DEFINITION_PATIENCE: Duration = Duration::from_mins(1);
 /// Error that keeps a revision from succeeding now.
 pub(super) struct Obstacle {
     pub text: String,
+    /// True if another task has one of the objects.
+    pub has_other_owner: bool,
     /// Time for which `--wait` waits for its end; `None` if it does not pass by itself.
     pub patience: Option<Duration>,
 }
@@ -112,6 +114,7 @@ pub(super) async fn find_obstacle(
     }
     Ok(Some(Obstacle {
         text: first.to_string(),
+        has_other_owner: errors.iter().any(|error| error.code == OWNED_BY_TASK),
         patience,
     }))
 }

@@ -54,7 +54,7 @@ pub(super) async fn run(client: &Client, mut rounds: Rounds<'_>, ui: &mut Ui) ->
         let results = join_all(open.map(async |subject| {
             (
                 subject.name.clone(),
-                Box::pin(try_subject(client, &remotes, subject)).await,
+                Box::pin(try_subject(client, &remotes, subject, &rounds.source)).await,
             )
         }))
         .await;
@@ -94,6 +94,7 @@ async fn try_subject(
     client: &Client,
     remotes: &Remotes,
     subject: &Subject,
+    source: &task_model::api::FollowReport,
 ) -> Result<Trial, Failure> {
     let versions = remotes.find_versions(subject).await?;
     let _turn = wait_for_turn().await;
@@ -114,6 +115,11 @@ async fn try_subject(
 
     let mut upload = rendering.upload;
     let task = cli_runs::find::find_task_by_name(client, subject.name.as_str()).await?;
+    if let Some(task) = task.as_ref().filter(|task| !task.state.is_deletion()) {
+        let follower = super::task::TaskFollower::new(client, subject.clone(), source);
+        follower.check_source(task, Some(&versions.head)).await?;
+    }
+
     let id = task
         .filter(|task| task.state != State::RolledBack)
         .map(|task| task.id.to_string());

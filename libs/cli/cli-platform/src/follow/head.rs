@@ -151,7 +151,7 @@ impl HeadFollower {
             }
         }
 
-        check.definition.clone_from(&fingerprint.definition);
+        check.definition = self.subject.hash_for_approval(&commit.versions);
         if matches!(check.state, HeadState::Current(_) | HeadState::Held(_)) {
             self.settled = Some(fingerprint);
         }

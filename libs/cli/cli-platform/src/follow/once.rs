@@ -132,12 +132,13 @@ impl<'a> SingleRun<'a> {
             };
             let deadline = *deadline.get_or_insert(Instant::now() + time);
             let mut has_sent = false;
+            let mut has_new_children = false;
             let mut steps = vec![];
             for (follower, result) in checks {
                 let name = follower.subject().name.clone();
                 self.rounds.end_check(follower, &result);
                 if result.as_ref().is_ok_and(|check| check.has_new_children) {
-                    steps.push(NextStep::Recheck);
+                    has_new_children = true;
                     continue;
                 }
                 has_sent |= result.as_ref().is_ok_and(HeadCheck::is_in_progress);
@@ -153,7 +154,7 @@ impl<'a> SingleRun<'a> {
 
             let is_open = steps.contains(&NextStep::Recheck)
                 || (has_sent && steps.contains(&NextStep::RecheckAfterOthers));
-            if !is_open || Instant::now() >= deadline {
+            if !has_new_children && (!is_open || Instant::now() >= deadline) {
                 return Ok(());
             }
             sleep(RECHECK_PAUSE).await;

@@ -56,7 +56,7 @@ pub(super) struct Rounds<'a> {
     options: &'a FollowOptions,
     repository: Arc<Repository>,
     /// The parts of a report that all tasks share.
-    source: FollowReport,
+    pub source: FollowReport,
     /// Texts by which an Application can name the repository.
     addresses: Vec<String>,
     /// Whether the tenant may apply every kind; `None` until the server has said it.

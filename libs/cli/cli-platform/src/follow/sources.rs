@@ -26,7 +26,7 @@ const NO_FILE: &str = ".git/none";
 pub(super) struct SourceFiles {
     /// Files of the task's head.
     pub main: Checkout,
-    /// Those of other commits, by the index of their source.
+    /// Those of further sources, by their index. No two share files, because the options of one change them.
     others: BTreeMap<usize, Checkout>,
     charts: Vec<Arc<PulledChart>>,
 }
@@ -43,7 +43,12 @@ impl SourceFiles {
 
         for (index, version) in versions.sources.iter().enumerate() {
             match version {
-                SourceVersion::Main => {}
+                SourceVersion::Main if index == 0 => {}
+                SourceVersion::Main => drop(
+                    files
+                        .others
+                        .insert(index, Checkout::new(versions.head.read_snapshot().await?)?),
+                ),
                 SourceVersion::Git(head) => drop(
                     files
                         .others
@@ -64,6 +69,12 @@ impl SourceFiles {
         versions: &Versions,
     ) -> Result<Vec<Inputs>, Failure> {
         let provided = self.provide_sources(subject, versions).await;
+        for (index, other) in &self.others {
+            if matches!(versions.sources[*index], SourceVersion::Main) {
+                self.main.watch_like(other);
+            }
+        }
+
         if self.main.list_pathspecs().is_empty() {
             self.main.watch(Path::new(NO_FILE));
         }

@@ -249,6 +249,16 @@ impl Subject {
         }
     }
 
+    /// Returns the hash of everything besides the head on which the effect of an approval depends.
+    pub(super) fn hash_for_approval(&self, versions: &Versions) -> String {
+        let parts = json!([
+            self.hash_definition(versions),
+            self.sources,
+            self.options.target
+        ]);
+        hash_parts(&[parts.to_string().into_bytes()])
+    }
+
     /// Returns the hash of the Application and of the sources besides the head; empty without either.
     pub(super) fn hash_definition(&self, versions: &Versions) -> String {
         let is_plain = self.sources.len() == 1 && !self.has_outside_source();

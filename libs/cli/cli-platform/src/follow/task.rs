@@ -97,7 +97,7 @@ impl TaskFollower {
             siblings,
         };
 
-        let Some(approval) = approval else {
+        let Some(approval) = approval.filter(|_| self.subject().is_manual) else {
             return Ok((commit, false));
         };
         let Some(approved) = find_approved_head(self.subject(), &commit, &approval).await? else {
@@ -130,7 +130,10 @@ impl TaskFollower {
         // An approval counts once. One that has released nothing must not release a later change.
         let has_result = matches!(
             check.state,
-            HeadState::Current(_) | HeadState::Held(_) | HeadState::Behind { .. }
+            HeadState::Current(_)
+                | HeadState::Held(_)
+                | HeadState::Behind { .. }
+                | HeadState::Refused
         );
         if let Some(approval) = approval
             && has_result
@@ -213,7 +216,11 @@ impl TaskFollower {
     ///
     /// # Errors
     /// If another follower is at work, or if an Application would replace a task from another source.
-    async fn check_source(&self, task: &TaskStatus, head: Option<&Head>) -> Result<bool, Failure> {
+    pub(super) async fn check_source(
+        &self,
+        task: &TaskStatus,
+        head: Option<&Head>,
+    ) -> Result<bool, Failure> {
         let own = &self.source;
         let recorded = self.client.find_follow(&task.id.to_string()).await?;
         if let Some(FollowStatus { report, .. }) = &recorded {

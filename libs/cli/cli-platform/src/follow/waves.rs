@@ -62,13 +62,16 @@ impl Progress {
         match &check.state {
             HeadState::Current(revision) if check.is_in_progress() => Self::Sent(revision.clone()),
             // The object that it waits for may have to leave a task of a later wave.
+            HeadState::Blocked(_) if check.awaits_owner => Self::Ready,
             HeadState::Current(_)
-            | HeadState::Blocked(_)
             | HeadState::Behind {
                 is_installed: true, ..
             } => Self::Ready,
-            HeadState::Contended | HeadState::AwaitsWave(Duration::MAX) => Self::Waiting,
-            HeadState::AwaitsWave(_)
+            HeadState::Contended
+            | HeadState::Blocked(Duration::MAX)
+            | HeadState::AwaitsWave(Duration::MAX) => Self::Waiting,
+            HeadState::Blocked(_)
+            | HeadState::AwaitsWave(_)
             | HeadState::Behind { .. }
             | HeadState::Held(_)
             | HeadState::Refused

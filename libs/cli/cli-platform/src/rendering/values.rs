@@ -29,10 +29,8 @@ pub(super) struct ChartValues {
 }
 
 impl ChartValues {
-    /// `root` is the top folder of a followed checkout.
-    ///
     /// # Errors
-    /// If a file is encrypted, or only a pointer.
+    /// If a file is encrypted, only a pointer, or outside a followed repository.
     pub(super) fn new(
         chart: &Path,
         settings: &SourceSettings,
@@ -49,6 +47,26 @@ impl ChartValues {
                 _ => chart.join(file),
             })
         };
+
+        // A commit must not read the files of this computer.
+        if let Some(root) = &checkout.root {
+            let tops: Vec<_> = checkout
+                .references
+                .values()
+                .chain([root])
+                .filter_map(|top| top.canonicalize().ok())
+                .collect();
+            for file in settings.list_files() {
+                if let Ok(found) = locate(file).canonicalize()
+                    && !tops.iter().any(|top| found.starts_with(top))
+                {
+                    return Err(Failure::failed(format!(
+                        "`{}` leads out of the repository",
+                        file.display()
+                    )));
+                }
+            }
+        }
 
         let mut values = Self::default();
         for file in settings.value_files.iter().map(|file| locate(file)) {

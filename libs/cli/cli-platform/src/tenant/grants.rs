@@ -91,12 +91,13 @@ async fn grant_in_namespace(namespace: &str, tenant: &Tenant) -> CommandResult {
     ];
 
     let mut items = vec![];
-    for kind in &tenant.extra_kinds {
+    for kind in tenant.list_granted_kinds() {
         for (role, subjects, verbs) in grants.iter().filter(|(_, subjects, _)| subjects.is_array())
         {
-            let name = format!("marea-{role}:{}", kind.name);
+            let name = format!("marea-{role}:{kind}");
             let metadata = json!({"name": name, "namespace": namespace, "labels": {"app.kubernetes.io/part-of": "marea"}});
-            let rule = json!({"apiGroups": [kind.name.group()], "resources": [kind.name.plural()], "verbs": verbs});
+            let rule =
+                json!({"apiGroups": [kind.group()], "resources": [kind.plural()], "verbs": verbs});
             let reference =
                 json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name});
             let api_version = "rbac.authorization.k8s.io/v1";

@@ -38,20 +38,6 @@ impl CapabilityCheck<'_> {
         }
     }
 
-    /// The tenant's account may write DaemonSets, so a Role could pass that on to a pod.
-    pub fn check_role(&mut self, root: &Field<'_>) {
-        for rule in root.list("rules") {
-            let has = |key, wanted: &[&str]| {
-                rule.list(key)
-                    .iter()
-                    .any(|item| wanted.contains(&item.text().unwrap_or_default()))
-            };
-            if has("resources", &["daemonsets"]) && has("verbs", &["create"]) {
-                self.check_daemon_set(&rule.get_or_absent("resources"));
-            }
-        }
-    }
-
     pub fn check_service(&mut self, root: &Field<'_>) {
         let Some(spec) = root.get("spec") else { return };
         let capability = match spec.text_of("type") {

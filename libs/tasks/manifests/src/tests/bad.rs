@@ -69,7 +69,7 @@ fn each_kind_of_bad_input_gets_a_specific_error() {
             "4 type refused_field",
         ),
         (
-            "apiVersion: v1\nkind: List\nitems:\n- apiVersion: v1\n  kind: ConfigMap\n  metadata: {name: a}\n- apiVersion: apps/v1\n  kind: DaemonSet\n  metadata: {name: d}",
+            "apiVersion: v1\nkind: List\nitems:\n- apiVersion: v1\n  kind: ConfigMap\n  metadata: {name: a}\n- apiVersion: v1\n  kind: PersistentVolume\n  metadata: {name: d}",
             "8 kind kind_not_allowed",
         ),
         ("{{- if .Values.x }}\na: 1", "1  yaml_syntax"),

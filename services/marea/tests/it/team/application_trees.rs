@@ -88,7 +88,7 @@ async fn other_sources_need_permission_and_give_the_objects_of_argo_cd() {
     add_application(
         &team,
         "overlay",
-        json!([{"path": "overlay", "kustomize": options}]),
+        json!([{"path": "overlay", "kustomize": options}, {"path": "overlay"}]),
     );
     team.write(
         "overlay/kustomization.yaml",
@@ -117,7 +117,13 @@ async fn other_sources_need_permission_and_give_the_objects_of_argo_cd() {
     );
     assert_says(
         &ok(team.run("get overlay --rendered")),
-        &["name: pro-web", "mirror/shop:2", "replicas: 3"],
+        &[
+            "name: pro-web",
+            "mirror/shop:2",
+            "replicas: 3",
+            "name: dev-web",
+            "shop:1",
+        ],
     );
     let objects = team.read_json("status filtered")["objects"].take();
     assert_eq!(
@@ -159,7 +165,7 @@ fn a_chart_of_applications_and_a_set_run_in_the_order_of_their_waves() {
     team.write("root/templates/database.yaml", &database.to_string());
     team.write("database/web.yaml", "kind: [");
 
-    let git = json!({"repoURL": team.locate(""), "directories": [{"path": "teams/*"}, {"path": "teams/old", "exclude": true}]});
+    let git = json!({"repoURL": team.locate(""), "directories": [{"path": "teams/**"}, {"path": "teams/old", "exclude": true}]});
     let helm = json!({"parameters": [{"name": "stage", "value": "{{ .stage | upper }}"}]});
     let template = build_application(
         &team,
@@ -257,18 +263,70 @@ async fn without_automated_sync_only_the_approved_commit_is_released_and_only_on
 
     // The approval was given for another Application.
     ok(team.run(&format!("approve billing --commit {second}")));
-    application["spec"]["destination"]["namespace"] = "other".into();
+    application["spec"]["sources"][0]["path"] = "other".into();
+    team.write("other/settings.yaml", &write_settings("billing", "other"));
     team.write("apps/billing.yaml", &application.to_string());
     team.commit("Move");
     assert_says(&ok(team.run(FOLLOW)), &["is void"]);
     assert_eq!(read_value(&team, "billing"), "first");
 
     // No follower has seen this commit yet.
-    application["spec"]["destination"]["namespace"] = "shop".into();
+    application["spec"]["sources"][0]["path"] = "billing".into();
     team.write("apps/billing.yaml", &application.to_string());
     ok(team.run(&format!("approve billing --commit {}", commit("third"))));
     ok(team.run(FOLLOW));
     commit("fourth");
     ok(team.run(FOLLOW));
     assert_eq!(read_value(&team, "billing"), "third");
+
+    // A refused commit does not keep the follower from showing its correction.
+    team.write("billing/settings.yaml", "kind: [");
+    ok(team.run(&format!(
+        "approve billing --commit {}",
+        team.commit("Broken")
+    )));
+    let fifth = commit("fifth");
+    team.run(FOLLOW);
+    assert_says(&ok(team.run(FOLLOW)), &["behind", &fifth[..8]]);
+}
+
+#[test]
+#[ignore = "servers"]
+fn no_chart_reads_a_file_of_the_follower() {
+    let Some(team) = Team::cluster_wide() else {
+        return;
+    };
+    team.write("../private.txt", "password");
+    let outside = format!(
+        "{}{}/private.txt",
+        "/..".repeat(20),
+        team.folder.path().display()
+    );
+    let helm = json!({"fileParameters": [{"name": "text", "path": outside}]});
+    team.write(
+        "chart/Chart.yaml",
+        "{apiVersion: v2, name: chart, version: 1.0.0}",
+    );
+    team.write(
+        "chart/templates/settings.yaml",
+        &write_settings("copy", "{{ .Values.text }}{{ .Files.Get \"none\" }}"),
+    );
+    team.write(
+        "chart/.argocd-source.yaml",
+        &json!({"helm": helm}).to_string(),
+    );
+    ok(team.run_tool("helm", "package chart"));
+    add_application(
+        &team,
+        "archive",
+        json!([{"path": "chart-1.0.0.tgz", "helm": helm}]),
+    );
+    team.commit("First");
+
+    for folder in ["apps", "chart"] {
+        assert_says(
+            &team.run(&format!("follow . --apps {folder} --once")).err,
+            &["leads out of the repository"],
+        );
+    }
 }

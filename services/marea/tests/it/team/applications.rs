@@ -38,11 +38,7 @@ fn an_application_that_cannot_be_followed_holds_up_no_other_and_changes_no_task(
     for name in ["shop", "removed", "broken", "manual", "taken"] {
         add_plain_application(&team, name);
     }
-    add_application(
-        &team,
-        "renamed",
-        "path: shop, kustomize: {namePrefix: other-}",
-    );
+    add_application(&team, "renamed", "path: shop, plugin: {name: other}");
     symlink("missing.yaml", team.locate("apps/link.yaml")).unwrap();
     team.write("broken/settings.yaml", "kind: [");
     let manual = fs::read_to_string(team.locate("apps/manual.yaml")).unwrap();
@@ -54,16 +50,20 @@ fn an_application_that_cannot_be_followed_holds_up_no_other_and_changes_no_task(
     team.write("by-hand.yaml", &write_settings("by-hand", "first"));
     ok(team.run("apply -f by-hand.yaml --name taken --wait"));
 
+    assert_says(
+        &team.run("follow . --apps apps --dry-run").out,
+        &["--adopt taken"],
+    );
+
     let first = team.run(FOLLOW);
     assert_eq!(first.code, 1, "{}", first.err);
     assert_says(
         &first.err,
         &[
-            "note: manual: skipped: its sync is not automated",
-            "cannot honor spec.source.kustomize.namePrefix",
+            "cannot honor spec.source.plugin",
             "settings.yaml:1:7: error: not valid YAML",
             "the task taken comes from another source",
-            "not current: 4 of 6 applications",
+            "not current: 4 of 7 applications",
         ],
     );
     assert_eq!(

@@ -174,7 +174,7 @@ async fn check_ordinary_tenant(marea: &Installation, system_settings: &str) {
             role("", "users", "impersonate"),
             "`impersonate` is not allowed",
         ),
-        (role("apps", "daemonsets", "create"), "allow daemonSet"),
+        (role("apps", "daemonsets", "patch"), "not currently held"),
         (
             role("example.test", "widgets", "create"),
             "not currently held",
@@ -250,6 +250,14 @@ fn check_one_command_allows_a_kind(marea: &Installation) {
         "widget",
         &write_widget("name: first", "size: 1"),
     ));
+
+    let agent = super::write_deployment("agent:1", "").replace("Deployment", "DaemonSet");
+    assert_says(
+        &marea.apply(&marea.demo, "agent", &agent).err,
+        &["allow daemonSet"],
+    );
+    ok(marea.run(ADMIN_TOKEN, "tenant set demo --allow daemonSet"));
+    ok(marea.apply(&marea.demo, "agent", &agent));
 }
 
 async fn check_limits_of_the_administrator(marea: &Installation) {
@@ -275,6 +283,20 @@ async fn check_limits_of_the_administrator(marea: &Installation) {
         &["the installation of Marea"],
     );
 
+    let claim = "{accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}";
+    let database = format!(
+        "{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: db}}, spec: {{replicas: 0, selector: {{matchLabels: {{app: db}}}},
+          template: {{metadata: {{labels: {{app: db}}}}, spec: {{containers: [{{name: db, image: 'db:1'}}]}}}},
+          volumeClaimTemplates: [{{metadata: {{name: data}}, spec: {claim}}}]}}}}"
+    );
+    ok(marea.apply(&marea.demo, "database", &database));
+    let volume = format!(
+        "{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: data-db-0, namespace: demo}}, spec: {claim}}}"
+    );
+    marea.team.write("volume.yaml", &format!("---\n{volume}"));
+    marea.kubectl("create --filename volume.yaml");
+    assert_says(&marea.apply(own, "thief", &volume).err, &["another tenant"]);
+
     marea.kubectl(
         "create secret generic login --namespace kube-system --from-literal password=secret",
     );
@@ -283,6 +305,13 @@ async fn check_limits_of_the_administrator(marea: &Installation) {
             .look_up(own, ["v1", "Secret", "kube-system", "login"])
             .await,
         (0, Some(Withheld::Permission))
+    );
+    marea.kubectl("annotate namespace kube-system marea.dev/lookup=Secret/login");
+    assert_eq!(
+        marea
+            .look_up(own, ["v1", "Secret", "kube-system", "login"])
+            .await,
+        (1, None)
     );
     assert_eq!(
         marea.look_up(own, ["v1", "Node", "", "missing"]).await,

@@ -12,7 +12,7 @@ mod templates;
 #[cfg(test)]
 mod tests;
 
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use cli_base::failure::Failure;
 use serde_json::Value;
@@ -234,17 +234,34 @@ pub fn split_reference(file: &Path) -> Option<(&str, &str)> {
     file.to_str()?.strip_prefix('$')?.split_once('/')
 }
 
+/// Removes each `..` with the name before it, whether that is a link or not.
+pub fn remove_parents(path: &Path) -> PathBuf {
+    let mut plain = PathBuf::new();
+    for part in path.components() {
+        if part == Component::ParentDir && plain.file_name().is_some() {
+            plain.pop();
+        } else if part != Component::CurDir {
+            plain.push(part);
+        }
+    }
+    plain
+}
+
 /// Returns `None` for an address, a pattern, a variable, or a path that may lead out of another source.
 fn parse_path(value: &Value) -> Option<PathBuf> {
     let path = value.as_str()?;
-    let own = match split_reference(Path::new(path)) {
-        Some((_, inner)) if inner.starts_with('/') || inner.split('/').any(|part| part == "..") => {
-            return None;
-        }
-        Some((_, inner)) => inner,
-        None => path,
+    let reference = split_reference(Path::new(path));
+    let own = reference.map_or(path, |(_, inner)| inner);
+    if own.contains("://") || own.contains(['$', '*']) {
+        return None;
+    }
+
+    let Some((name, inner)) = reference else {
+        return Some(path.into());
     };
-    (!own.contains("://") && !own.contains(['$', '*'])).then(|| path.into())
+    let inner = remove_parents(Path::new(inner));
+    (inner.is_relative() && !inner.starts_with(".."))
+        .then(|| Path::new(&format!("${name}")).join(inner))
 }
 
 /// Returns the option for Helm; `None` if the value needs a variable of Argo CD.

@@ -98,13 +98,6 @@ fn find_problem(file: &SourceFile) -> Option<Problem> {
     if let Some(reason) = find_name_fault(&file.name) {
         return Some(Problem::error("file_name", reason));
     }
-    if file.content.len() > limits::MAX_FILE_BYTES {
-        let message = format!(
-            "the file is larger than {} bytes, the limit for one file; split it",
-            limits::MAX_FILE_BYTES
-        );
-        return Some(Problem::error("file_too_large", message));
-    }
     let last = file.name.rsplit('/').next().unwrap_or_default();
     let message = match last {
         "kustomization.yaml" | "kustomization.yml" | "Kustomization" => {

@@ -90,7 +90,7 @@ fn has_rules(object: &Object) -> bool {
 
 /// Returns the workloads of a rule file. `namespace` is the namespace of the ConfigMap.
 fn read_workloads(text: &str, namespace: &str) -> Result<Vec<ScaledWorkload>, Vec<Problem>> {
-    let roots = document::parse_documents(text, limits::MAX_FILE_BYTES)?;
+    let roots = document::parse_documents(text, limits::MAX_BODY_BYTES)?;
     let mut reader = Reader::default();
     let mut found = Vec::new();
     for root in &roots {

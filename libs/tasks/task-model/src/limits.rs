@@ -7,8 +7,6 @@ pub use document::problem::{MAX_PROBLEM_MESSAGE_BYTES, MAX_REPORTED_PROBLEMS};
 
 /// Size of a request body: more than twice the 5.9 MB of Kyverno's chart, the largest public one that was measured.
 pub const MAX_BODY_BYTES: usize = 12 << 20;
-/// Size of one file. Projects publish all their objects in one.
-pub const MAX_FILE_BYTES: usize = MAX_BODY_BYTES;
 /// Files per task.
 pub const MAX_FILES: usize = 300;
 /// Length of a file name.

@@ -300,7 +300,7 @@ async fn only_a_rule_for_platform_makes_administrators_of_all_tenants() {
     let scopes = ["read", "write", "ballots", "contests"];
     assert_eq!(
         sender,
-        json!({"person": "user-a (1)", "token_name": null, "tenant": "acme", "scopes": scopes, "namespace": "acme"})
+        json!({"person": "user-a (1)", "token_name": null, "tenant": "acme", "scopes": scopes, "namespace": "acme", "cluster_wide": false})
     );
     for path in ["/tenants", "/tokens", "/usage?tenant=bank"] {
         assert_eq!(

@@ -79,7 +79,10 @@ impl Fields {
     }
 
     fn add_differences(&mut self, items: &[Value]) {
-        for item in items {
+        // Applications are followed, and never applied.
+        let is_for_application =
+            |item: &Value| item["group"] == "argoproj.io" && item["kind"] == "Application";
+        for item in items.iter().filter(|item| !is_for_application(item)) {
             match IgnoredDifference::parse(item) {
                 Ok(difference) => self.rules.ignored.push(difference),
                 Err(reason) => self

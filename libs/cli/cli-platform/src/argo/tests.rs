@@ -198,15 +198,14 @@ fn files_that_are_marked_or_have_no_manifest_are_skipped() {
 
 #[test]
 fn an_application_whose_objects_would_differ_is_skipped_with_the_field() {
-    let own = json!({"repoURL": REPOSITORY});
     for (spec, field) in [
         (
-            json!({"source": {"kustomize": {"namePrefix": "a-"}}}),
-            "spec.source.kustomize.namePrefix",
+            json!({"source": {"kustomize": {"version": "v3"}}}),
+            "spec.source.kustomize.version",
         ),
         (json!({"source": {"plugin": {}}}), "spec.source.plugin"),
         (
-            json!({"source": {"directory": {"recurse": true, "exclude": "a.yaml"}}}),
+            json!({"source": {"directory": {"recurse": true, "exclude": "{a.yaml"}}}),
             "spec.source.directory.exclude",
         ),
         (
@@ -223,7 +222,6 @@ fn an_application_whose_objects_would_differ_is_skipped_with_the_field() {
         ),
         (json!({"source": {"targetRevision": 1.1}}), "targetRevision"),
         (json!({"source": {"path": "../other"}}), "spec.source.path"),
-        (json!({"sources": [own, own]}), "spec.sources"),
         (
             json!({"destination": {"server": "https://other.example"}}),
             "spec.destination.server",
@@ -258,7 +256,7 @@ fn an_application_whose_objects_would_differ_is_skipped_with_the_field() {
         ),
         (
             json!({"source": {"repoURL": "https://charts.example", "chart": "redis"}}),
-            "another repository",
+            "--allow-repo",
         ),
     ] {
         let skip = read(json!({"spec": spec}));
@@ -270,13 +268,13 @@ fn an_application_whose_objects_would_differ_is_skipped_with_the_field() {
 }
 
 #[test]
-fn an_application_without_automated_sync_is_not_meant_to_run() {
+fn an_application_without_automated_sync_needs_approvals() {
     for spec in [
         json!({"syncPolicy": {"automated": null}}),
         json!({"syncPolicy": {"automated": {"enabled": false}}}),
     ] {
         assert!(
-            matches!(read(json!({"spec": spec})), Err(Skip::Idle(_))),
+            read(json!({"spec": spec})).is_ok_and(|application| application.is_manual),
             "{spec}"
         );
     }

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    path::{Component, Path, PathBuf},
+    path::{Path, PathBuf},
 };
 
 use cli_base::{CommandResult, failure::Failure};
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::{checkout::Checkout, subject::Subject};
 use crate::{
-    argo,
+    argo::{self, remove_parents},
     options::ChartOptions,
     program::describe_file_error,
     rendering::{
@@ -520,17 +520,4 @@ impl<'a> InputFinder<'a> {
             resolved => resolved.map(Some),
         }
     }
-}
-
-/// Removes each `..` with the name before it, whether that is a link or not.
-fn remove_parents(path: &Path) -> PathBuf {
-    let mut plain = PathBuf::new();
-    for part in path.components() {
-        if part == Component::ParentDir && plain.file_name().is_some() {
-            plain.pop();
-        } else if part != Component::CurDir {
-            plain.push(part);
-        }
-    }
-    plain
 }

@@ -9,7 +9,10 @@ use serde_json::Value;
 use super::{
     Pass, ProgramOutput, RenderedFile, add_document,
     chart_copy::{ChartCopy, is_archive},
-    definitions::{DefinitionRule, is_definition_file, list_resources, select_definitions},
+    definitions::{
+        DefinitionRule, is_definition_file, list_missing_resources, list_resources,
+        select_definitions,
+    },
     helm::{Release, list_cluster_options, prepare_without_cluster},
     parse_documents, read_main_file,
     values::ChartValues,
@@ -94,7 +97,9 @@ pub(super) async fn render_chart(
     Ok(output)
 }
 
-/// Renders the chart for a cluster that has the chart's own definitions, as `helm install` does with the folders `crds`.
+/// Renders the chart for a cluster that has the definitions in its folders `crds`, as `helm install` does.
+///
+/// Helm also refuses kinds that a template or another task is about to define. The server decides about those.
 async fn run_with_definitions(
     chart: &Path,
     folder: &Path,
@@ -102,55 +107,28 @@ async fn run_with_definitions(
     values: &ChartValues,
     pass: Pass,
 ) -> Result<Vec<RenderedFile>, Failure> {
-    let rendered = run_helm(chart, folder, release, values, pass).await;
-    let (Some(cluster), Pass::First, false) = (
-        release.cluster,
-        pass,
-        matches!(release.definitions, DefinitionRule::Require),
-    ) else {
-        return rendered;
-    };
+    loop {
+        let rendered = run_helm(chart, folder, release, values, pass).await;
+        let Some(cluster) = release.cluster else {
+            return rendered;
+        };
 
-    let parse = |files: &[RenderedFile], are_definitions| -> Vec<Value> {
-        let wanted = files
-            .iter()
-            .filter(|file| is_definition_file(&file.name) == are_definitions);
-        wanted
-            .flat_map(|file| parse_documents(&file.content))
-            .collect()
-    };
-    let resources = match &rendered {
-        Ok(_) if release.is_upgrade => vec![],
-        Ok(files) => list_resources(&parse(files, true)),
-        // Helm refuses objects of unknown kinds, also if a template defines them.
-        Err(_) => {
-            let files = run_helm(
-                chart,
-                folder,
-                &Release {
-                    cluster: None,
-                    ..*release
-                },
-                values,
-                pass,
-            )
-            .await
-            .unwrap_or_default();
-            let objects = parse(&files, false);
-            let mut used = list_resources(&objects);
-            used.retain(|(api_version, resource)| {
-                objects.iter().any(|object| {
-                    object["apiVersion"] == **api_version && object["kind"] == *resource.kind
-                })
-            });
-            [list_resources(&parse(&files, true)), used].concat()
+        let resources = match &rendered {
+            _ if matches!(release.definitions, DefinitionRule::Require) => return rendered,
+            Ok(_) if release.is_upgrade => return rendered,
+            Ok(files) => {
+                let definitions = files.iter().filter(|file| is_definition_file(&file.name));
+                list_resources(
+                    &definitions
+                        .flat_map(|file| parse_documents(&file.content))
+                        .collect::<Vec<_>>(),
+                )
+            }
+            Err(failure) => list_missing_resources(failure.message()),
+        };
+        if !cluster.expect_resources(resources).await? {
+            return rendered;
         }
-    };
-
-    if cluster.expect_resources(resources).await? {
-        run_helm(chart, folder, release, values, pass).await
-    } else {
-        rendered
     }
 }
 

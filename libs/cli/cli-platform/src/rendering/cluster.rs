@@ -62,7 +62,7 @@ struct Shared {
     /// Beginning of each stand-in. Its length is a multiple of three, so that the end does not change its base64.
     stand_in: String,
     capabilities: OnceCell<Capabilities>,
-    /// Resources that the chart's own definitions will add, each with its `apiVersion`.
+    /// Resources that definitions are about to add, each with its `apiVersion`.
     expected: Mutex<Vec<(String, ApiResource)>>,
     requests: Mutex<Requests>,
 }
@@ -176,20 +176,28 @@ impl ClusterView {
     /// Lets later renderings see these resources. Returns true if one of them is new.
     pub(super) async fn expect_resources(
         &self,
-        mut resources: Vec<(String, ApiResource)>,
+        resources: Vec<(String, ApiResource)>,
     ) -> Result<bool, Failure> {
         let served = &self.read_capabilities().await?.resources;
         let mut expected = self.shared.expected.lock();
-        resources.retain(|added @ (api_version, resource)| {
-            !expected.contains(added)
-                && !served
-                    .get(api_version)
-                    .is_some_and(|known| known.iter().any(|known| known.name == resource.name))
-        });
+        let count = expected.len();
 
-        let has_new = !resources.is_empty();
-        expected.extend(resources);
-        Ok(has_new)
+        for (api_version, resource) in resources {
+            let added = expected
+                .iter()
+                .filter(|(own, _)| *own == api_version)
+                .map(|(_, known)| known);
+            if !served
+                .get(&api_version)
+                .into_iter()
+                .flatten()
+                .chain(added)
+                .any(|known| known.kind == resource.kind)
+            {
+                expected.push((api_version, resource));
+            }
+        }
+        Ok(expected.len() > count)
     }
 
     /// Returns the live version of a rendered object, as far as the token may see it.

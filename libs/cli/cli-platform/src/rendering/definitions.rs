@@ -67,6 +67,24 @@ pub fn list_resources(objects: &[Value]) -> Vec<(String, ApiResource)> {
     resources
 }
 
+/// Makes up a resource for each kind that Helm has refused in this message, because the cluster lacks it.
+pub(super) fn list_missing_resources(message: &str) -> Vec<(String, ApiResource)> {
+    let read = |rest: &str| {
+        let (kind, rest) = rest.split_once("\" in version \"")?;
+        let resource = ApiResource {
+            name: format!("{}s", kind.to_lowercase()),
+            kind: kind.to_owned(),
+            namespaced: true,
+        };
+        Some((rest.split_once('"')?.0.to_owned(), resource))
+    };
+    message
+        .split("no matches for kind \"")
+        .skip(1)
+        .filter_map(read)
+        .collect()
+}
+
 /// Returns the files of the folders `crds` that the task gets, and adds a warning about the others.
 ///
 /// # Errors

@@ -212,6 +212,11 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     ),
     code(
         409,
+        "no-approval-needed",
+        "The Application's sync is automated, or Marea skips it.",
+    ),
+    code(
+        409,
         "no-canary",
         "No canary of this revision is serving. See the status of the task.",
     ),
@@ -224,6 +229,11 @@ pub const ERROR_CODES: &[ErrorCode] = &[
         409,
         "other-cast",
         "Another cast has this number. List the casts again.",
+    ),
+    code(
+        409,
+        "other-commit",
+        "The Application shows another commit. Approve that one, or give the full id.",
     ),
     code(
         409,

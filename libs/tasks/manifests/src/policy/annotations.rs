@@ -110,7 +110,15 @@ pub fn parse_overlap_time(text: &str) -> Option<SignedDuration> {
 }
 
 /// Checks the keys under `marea.dev/` in an object's own metadata.
-pub fn check_object_metadata(object: &Object, metadata: &Field<'_>, report: &mut Report) {
+pub fn check_object_metadata(
+    object: &Object,
+    metadata: &Field<'_>,
+    is_cluster_wide: bool,
+    report: &mut Report,
+) {
+    /// An operator marks the platform around Marea with these.
+    const OPERATOR_LABELS: [&str; 3] = ["marea.dev/gateway", "marea.dev/part", "marea.dev/scrapes"];
+
     for (key, field) in metadata.map("annotations") {
         if key.starts_with("marea.dev/") {
             check_annotation(object.kind, key, &field, report);
@@ -120,6 +128,7 @@ pub fn check_object_metadata(object: &Object, metadata: &Field<'_>, report: &mut
         match key {
             ROLE => check_annotation(object.kind, key, &field, report),
             SCALING_RULES if object.kind.id == Kind::ConfigMap => {}
+            _ if is_cluster_wide && OPERATOR_LABELS.contains(&key) => {}
             _ if key.starts_with("marea.dev/") => refuse_key(key, "label", &field, report),
             _ => {}
         }

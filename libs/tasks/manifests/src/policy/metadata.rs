@@ -19,7 +19,7 @@ pub fn check(object: &Object, tenant: &Tenant, report: &mut Report) {
             warn_dropped_fields(metadata, report);
             check_namespace(object, metadata, tenant, report);
             check_reserved_name(object, metadata, report);
-            annotations::check_object_metadata(object, metadata, report);
+            annotations::check_object_metadata(object, metadata, tenant.cluster_wide, report);
         } else {
             annotations::check_template_metadata(metadata, report);
         }

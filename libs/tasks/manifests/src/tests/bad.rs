@@ -197,7 +197,7 @@ fn the_error_for_a_compose_file_names_a_program_that_converts_it() {
 
 #[test]
 fn files_are_checked_before_they_are_parsed() {
-    let many = (0..201)
+    let many = (0..301)
         .map(|i| file(&format!("{i}.yaml"), CM))
         .collect::<Vec<_>>();
     let large = "a".repeat(50 << 20);
@@ -205,7 +205,6 @@ fn files_are_checked_before_they_are_parsed() {
         (vec![], "empty"),
         (many, "too_many_files"),
         (vec![file("a.yaml", &large)], "too_large"),
-        (vec![file("a.yaml", &large[..4 << 20])], "file_too_large"),
         (vec![file("../a.yaml", CM)], "file_name"),
         (vec![file("a/../../b.yaml", CM)], "file_name"),
         (vec![file("/etc/a.yaml", CM)], "file_name"),

@@ -56,9 +56,11 @@ fn only_tenants_with_the_permission_may_use_an_extra_kind() {
 fn a_revision_keeps_the_definitions_of_its_extra_kinds() {
     let rendered = |text: &str| rendered_by(&tenant(), text).rendered.unwrap();
     let with_kind = rendered(&job_set("v1alpha2", ""));
+    let mut used = tenant().extra_kinds;
+    used[0].api_versions = vec!["jobset.x-k8s.io/v1alpha2".to_owned()];
     assert_eq!(
         (with_kind.extra_kinds, with_kind.pod_security),
-        (tenant().extra_kinds, Some(Policy::Baseline))
+        (used, Some(Policy::Baseline))
     );
     // A revision without extra kinds is stored in the form that older replicas know, without these fields.
     let stored = serde_json::to_value(rendered(&pod(""))).unwrap();

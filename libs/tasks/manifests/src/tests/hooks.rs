@@ -351,15 +351,12 @@ fn annotations_without_effect_get_a_warning() {
 }
 
 #[test]
-fn pods_that_cannot_wait_across_namespaces_or_above_the_limit_are_refused() {
+fn objects_wait_across_namespaces_and_pods_above_the_limit_are_refused() {
     let early = |i: usize| job(&format!("j{i}"), "argocd.argoproj.io/sync-wave: '-1'");
     let elsewhere = config("a", "").replace("name: a", "name: a, namespace: other");
     let rendering = render_on(Occasion::Install, &[early(0), elsewhere]);
-    assert_eq!(list_order(&rendering), ["j0", "a"]);
-    assert_eq!(list_codes(&rendering), ["ConfigMap/a order_ignored"]);
-
-    let elsewhere = job("b", "").replace("name: b", "name: b, namespace: other");
-    assert!(errors(&(early(0) + &elsewhere))[0].ends_with("order_ignored"));
+    assert_eq!(list_order(&rendering), ["j0", "a: default/Job/j0"]);
+    assert_eq!(rendering.problems, []);
 
     let after_jobs = |jobs: usize| web("") + &(0..jobs).map(early).collect::<String>();
     assert_eq!(errors(&after_jobs(100)), Vec::<String>::new());

@@ -40,7 +40,13 @@ fn the_roles_allow_to_write_and_to_watch_every_kind() {
             })
         };
         for verb in ["get", "list", "create", "patch", "delete"] {
-            assert!(allows("marea-runner", verb), "{verb} {}", kind.plural);
+            let needs_grant = kind.kind == "DaemonSet" && verb != "get";
+            assert_eq!(
+                allows("marea-runner", verb),
+                !needs_grant,
+                "{verb} {}",
+                kind.plural
+            );
         }
         for verb in ["list", "watch"] {
             assert!(allows("marea-applier", verb), "{verb} {}", kind.plural);

@@ -136,10 +136,8 @@ async fn a_watch_from_a_dropped_version_gets_410() {
 async fn unsupported_requests_get_501_with_an_explanation() {
     let caller = caller(&Sandbox::new(manual_clock()));
     for (method, uri) in [
-        (Method::GET, "/apis/apps/v1/daemonsets"),
-        (Method::GET, "/api/v1/nodes"),
+        (Method::GET, "/api/v1/namespaces/default/services/x/proxy"),
         (Method::POST, "/api/v1/namespaces/default/pods/x/eviction"),
-        (Method::GET, "/apis/example.org/v1/things"),
         (Method::GET, "/openapi/v3"),
     ] {
         let (code, body) = caller.send(method, uri, "", &Value::Null).await;

@@ -8,7 +8,6 @@ fn every_limit_is_documented() {
     for (limited, limit) in [
         ("body of a request", format!("{} MiB", MAX_BODY_BYTES >> 20)),
         ("files of one task", MAX_FILES.to_string()),
-        ("one file", format!("{} MiB", MAX_FILE_BYTES >> 20)),
         ("name of a file", format!("{MAX_FILE_NAME_BYTES} bytes")),
         ("YAML documents of one task", MAX_DOCUMENTS.to_string()),
         ("objects of one task", MAX_OBJECTS.to_string()),

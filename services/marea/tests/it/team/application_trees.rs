@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::{
     Team, assert_says,
     chart_repository::{ChartRepository, read_value},
+    cluster_wide::{DEFINITION, write_widget},
     commit_all, write_deployment, write_settings,
 };
 use crate::program::ok;
@@ -65,7 +66,7 @@ async fn other_sources_need_permission_and_give_the_objects_of_argo_cd() {
     commit_all(&team.locate("../other"), "Second");
     let other = format!("file://{}/other", team.folder.path().display());
 
-    let chart = json!({"repoURL": repository.url, "chart": "shop", "targetRevision": "1.*", "helm": {"valueFiles": ["$own/values.yaml"]}});
+    let chart = json!({"repoURL": repository.url, "chart": "shop", "targetRevision": "1.*", "helm": {"valueFiles": ["$own/stages/pro/../../values.yaml"]}});
     add_application(&team, "pro.shop", json!([chart, {"ref": "own"}]));
     team.write("values.yaml", "size: large");
     add_application(
@@ -288,6 +289,33 @@ async fn without_automated_sync_only_the_approved_commit_is_released_and_only_on
     let fifth = commit("fifth");
     team.run(FOLLOW);
     assert_says(&ok(team.run(FOLLOW)), &["behind", &fifth[..8]]);
+}
+
+#[test]
+#[ignore = "servers"]
+fn a_chart_waits_for_the_kind_that_another_application_defines() {
+    let Some(team) = Team::cluster_wide() else {
+        return;
+    };
+    add_application(&team, "a-user", json!([{"path": "user"}]));
+    team.write(
+        "user/Chart.yaml",
+        "{apiVersion: v2, name: user, version: 1.0.0}",
+    );
+    team.write(
+        "user/templates/widget.yaml",
+        &write_widget("name: 'v{{ .Capabilities.KubeVersion.Major }}'", ""),
+    );
+    add_application(&team, "operator", json!([{"path": "operator"}]));
+    team.write("operator/definition.yaml", DEFINITION);
+    team.commit("First");
+
+    assert_says(
+        &ok(team.run("follow . --apps apps --dry-run")),
+        &["after operator"],
+    );
+    ok(team.run(FOLLOW));
+    assert_says(&ok(team.run("status a-user")), &["DONE", "Widget/v1"]);
 }
 
 #[test]

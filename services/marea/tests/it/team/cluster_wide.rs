@@ -18,7 +18,7 @@ pub const CLUSTER_ROLE: &str = "\
 {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: 'widgets:read'},
   rules: [{apiGroups: [example.test], resources: [widgets], verbs: [get]}]}
 ";
-const NAMESPACE: &str = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: tools}}\n";
+const NAMESPACE: &str = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: tools, labels: {marea.dev/scrapes: 'true'}}}\n";
 const CLAIM: &str = "\
 ---
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: tools},
@@ -51,7 +51,7 @@ fn definitions_and_namespaces_go_only_on_request_and_never_with_what_others_have
         Up::spawn(
             crate::program::command("http://127.0.0.1:1"),
             &data,
-            &["--cluster-wide", "--data", &data.to_string_lossy()],
+            &["--cluster-wide"],
         )
     };
     team.write(

@@ -167,7 +167,7 @@ async fn create_administrator(installation: &TaskInstallation) -> Result<String>
         .await?;
 
     let tenant: Tenant = serde_json::from_value(
-        json!({"name": "platform", "namespaces": ["platform"], "cluster_wide": true}),
+        json!({"name": "infra", "namespaces": ["infra"], "cluster_wide": true}),
     )?;
     let put = async || installation.client.put_tenant(&tenant, false).await;
     testkit::until(

@@ -86,23 +86,7 @@ pub async fn run_with_input(
     purpose: &str,
 ) -> Result<Vec<u8>, Failure> {
     let summary = describe_call(command, purpose);
-    let output = match tokio::time::timeout(TIMEOUT, collect_output(command, input)).await {
-        Ok(Ok(output)) => output,
-        Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => {
-            let name = command.as_std().get_program().display();
-            return Err(Failure::usage(format!(
-                "cannot {purpose}: the program `{name}` is missing"
-            ))
-            .hint(format_args!("install {name}, or add its folder to PATH")));
-        }
-        Ok(Err(error)) => return Err(Failure::failed(format!("{summary}: {error}"))),
-        Err(_) => {
-            return Err(Failure::failed(format!(
-                "{summary}: it has not ended within {} s",
-                TIMEOUT.as_secs()
-            )));
-        }
-    };
+    let output = run_to_end(command, input, purpose).await?;
     if output.status.success() {
         return Ok(output.stdout);
     }
@@ -123,6 +107,31 @@ pub async fn run_with_input(
         lines.join("\n")
     };
     Err(Failure::failed(format!("{summary}: {cause}")).with_summary(summary))
+}
+
+/// Like [`run_with_input`], but also returns the output of a program that has failed.
+pub async fn run_to_end(
+    command: &mut Command,
+    input: &[u8],
+    purpose: &str,
+) -> Result<std::process::Output, Failure> {
+    let summary = describe_call(command, purpose);
+
+    match tokio::time::timeout(TIMEOUT, collect_output(command, input)).await {
+        Ok(Ok(output)) => Ok(output),
+        Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => {
+            let name = command.as_std().get_program().display();
+            Err(
+                Failure::usage(format!("cannot {purpose}: the program `{name}` is missing"))
+                    .hint(format_args!("install {name}, or add its folder to PATH")),
+            )
+        }
+        Ok(Err(error)) => Err(Failure::failed(format!("{summary}: {error}"))),
+        Err(_) => Err(Failure::failed(format!(
+            "{summary}: it has not ended within {} s",
+            TIMEOUT.as_secs()
+        ))),
+    }
 }
 
 fn describe_call(command: &Command, purpose: &str) -> String {

@@ -16,7 +16,9 @@ use super::{
 };
 use crate::{
     follow::address::Address,
-    program::{create_private_folder, describe_file_error, run_program, write_temporary_file},
+    program::{
+        create_private_folder, describe_file_error, run_program, run_to_end, write_temporary_file,
+    },
 };
 
 /// Size of a chart's files together, as in Helm.
@@ -214,11 +216,9 @@ impl ChartIndex {
             "read the chart repository {}",
             describe_repository(repository)
         );
-        let output = run_program(&mut helm, &purpose)
-            .await
-            .map_err(|failure| hide_login(repository, failure))?;
+        let output = run_to_end(&mut helm, &[], &purpose).await?;
 
-        // Helm 3 only prints that it has failed.
+        // Helm prints the cause with its progress, and Helm 3 even succeeds.
         if !index
             .folder
             .path()
@@ -226,11 +226,13 @@ impl ChartIndex {
             .exists()
         {
             let summary = format!("helm cannot {purpose}");
-            let cause = output
+            let printed =
+                String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+            let cause = printed
                 .lines()
                 .find(|line| line.starts_with('\t'))
-                .unwrap_or_default()
-                .trim();
+                .unwrap_or(&printed);
+            let cause = cli_base::ui::escape_controls(cause.trim());
             return Err(hide_login(
                 repository,
                 Failure::failed(format!("{summary}: {cause}")).with_summary(summary),

@@ -13,12 +13,13 @@ use super::{
 };
 use crate::program::{Ran, Up, command, ok};
 
-const ADMIN_TOKEN: &str = "0123456789abcdef0123456789abcdef";
+const ADMIN_TOKEN: &str =
+    "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 const TENANTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../k8s/tenants");
 
 struct Installation {
     team: Team,
-    /// Tokens of the tenants `demo` and `platform`.
+    /// Tokens of the tenants `demo` and `infra`.
     demo: String,
     platform: String,
 }
@@ -122,7 +123,7 @@ async fn only_a_granted_tenant_reaches_beyond_its_namespaces() {
         &marea
             .run(
                 ADMIN_TOKEN,
-                "tenant set platform --namespace platform --cluster-wide",
+                "tenant set infra --namespace infra --cluster-wide",
             )
             .err,
         &["k8s/tenants/cluster-wide"],
@@ -131,14 +132,14 @@ async fn only_a_granted_tenant_reaches_beyond_its_namespaces() {
     let is_granted = async || {
         let set = marea.run(
             ADMIN_TOKEN,
-            "tenant set platform --namespace platform --cluster-wide",
+            "tenant set infra --namespace infra --cluster-wide",
         );
         if set.code == 0 { Ok(()) } else { Err(set.err) }
     };
     testkit::until("the account is granted", super::PATIENCE, is_granted)
         .await
         .expect("in time");
-    marea.platform = marea.add_tenant("platform", "--cluster-wide");
+    marea.platform = marea.add_tenant("infra", "--cluster-wide");
 
     let system_settings =
         write_settings("tuning", "").replace("{name:", "{namespace: kube-system, name:");
@@ -330,7 +331,7 @@ async fn check_limits_of_the_administrator(marea: &Installation) {
         (0, None)
     );
 
-    ok(marea.run(ADMIN_TOKEN, "tenant set platform --cluster-wide=false"));
+    ok(marea.run(ADMIN_TOKEN, "tenant set infra --cluster-wide=false"));
     assert_says(
         &marea.run(own, "revert operator --to 1 --wait").err,
         &["no longer has"],

@@ -126,6 +126,7 @@ pub async fn approve_commit(
     Query(CommitQuery { commit }): Query<CommitQuery>,
 ) -> Result<Json<ApplicationStatus>, HttpError> {
     caller.require_scope(Scope::Write)?;
+    let (commit, definition) = commit.split_once('-').unwrap_or((&commit, ""));
     if commit.len() < MIN_COMMIT_DIGITS || !commit.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         return Err(HttpError::invalid_parameter(
             "commit",
@@ -150,20 +151,30 @@ pub async fn approve_commit(
         return Err(HttpError::conflict("no-approval-needed", detail));
     };
 
+    if !report.definition.starts_with(definition)
+        || (report.has_moving_source && definition.is_empty())
+    {
+        let detail = format!(
+            "the Application or one of its sources may have changed; check `marea status {name}`, and run `marea {}`",
+            report.format_approval()
+        );
+        return Err(HttpError::conflict("other-commit", detail));
+    }
+
     let actor = caller.actor.clone();
     let approval = if !report.commit.is_empty()
         && [&report.commit, &report.changed_by]
             .iter()
-            .any(|id| id.starts_with(&commit))
+            .any(|id| id.starts_with(commit))
     {
         CommitApproval {
             commit: report.commit.clone(),
             definition: report.definition.clone(),
             actor,
         }
-    } else if is_commit_id(&commit) {
+    } else if is_commit_id(commit) {
         CommitApproval {
-            commit,
+            commit: commit.to_owned(),
             definition: String::new(),
             actor,
         }

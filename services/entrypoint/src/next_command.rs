@@ -363,13 +363,13 @@ async fn deletes_more(
     options: &Options,
     last: &Command,
 ) -> Result<bool, HttpError> {
-    let has_kept = history
-        .outcome(last.revision)
-        .await?
-        .is_none_or(|outcome| !outcome.kept.is_empty());
+    let outcome = history.outcome(last.revision).await?;
+    // What has held a definition or a Namespace may be gone by now.
+    let tries_again = options.prune_cluster_wide && outcome.is_some();
+    let has_kept = outcome.is_none_or(|outcome| !outcome.kept.is_empty());
     let asks_more = (options.prune_volumes && !last.options.prune_volumes)
         || (options.prune_cluster_wide && !last.options.prune_cluster_wide);
-    Ok(asks_more && has_kept)
+    Ok((asks_more || tries_again) && has_kept)
 }
 
 /// Checks that the command fits the task's last one.

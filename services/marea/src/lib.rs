@@ -26,6 +26,16 @@ use cli_runs::run::{find_parallel_hint, find_value_separator};
 
 use crate::cli::{Cli, build_parser, suggestions::find_meant_commands};
 
+/// A command that was written for Helm must not succeed by printing the version of this program.
+fn explain_helm_version(error: &clap::Error) -> Option<failure::Failure> {
+    let has_chart = std::env::args_os().any(|word| word.to_string_lossy().starts_with("--chart"));
+    (error.kind() == clap::error::ErrorKind::DisplayVersion && has_chart).then(|| {
+        failure::Failure::usage(
+            "--version prints the version of Marea; for that of the chart, use --chart-version",
+        )
+    })
+}
+
 /// Parses the arguments, runs the command, and reports a failure.
 pub fn main() -> ExitCode {
     if let Some(code) = observer::run_helper() {
@@ -48,8 +58,9 @@ pub fn main() -> ExitCode {
     let cli = match parsed.and_then(|parsed| Cli::from_arg_matches(&parsed)) {
         Ok(cli) => cli,
         Err(error) => {
-            if let Some(failure) =
-                explain_unknown_command(&error).or_else(|| explain_parallel_option(&error))
+            if let Some(failure) = explain_unknown_command(&error)
+                .or_else(|| explain_parallel_option(&error))
+                .or_else(|| explain_helm_version(&error))
             {
                 print_usage_document(&failure);
                 return failure.report(&ui::called_program());

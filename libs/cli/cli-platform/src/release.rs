@@ -57,7 +57,13 @@ pub async fn approve_canary(
         .await;
     }
 
-    let (client, status) = find::find_task_to_change(client, &options.task).await?;
+    let (client, status) = find::find_task_to_change(client, &options.task)
+        .await
+        .map_err(|failure| match failure.exit() {
+            Some(cli_base::failure::Exit::Unreachable) => failure,
+            _ => failure
+                .hint("list tasks with `{marea} list`; to release an Application, add --commit ID"),
+        })?;
     let applying = status
         .revisions
         .iter()

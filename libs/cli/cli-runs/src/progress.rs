@@ -290,13 +290,13 @@ impl Progress {
             return None;
         }
         let namespace = &object.object.namespace;
-        let text = match status
-            .objects
-            .iter()
-            .all(|other| other.object.namespace == *namespace)
+        let mut namespaces = status.objects.iter().map(|other| &other.object.namespace);
+        let text = if namespace.is_empty()
+            || namespaces.all(|other| other.is_empty() || other == namespace)
         {
-            true => describe_object(object),
-            false => format!("in {namespace}: {}", describe_object(object)),
+            describe_object(object)
+        } else {
+            format!("in {namespace}: {}", describe_object(object))
         };
         // The times of Kubernetes have whole seconds; the time of the fact is more precise.
         let after = format_elapsed(status.updated.duration_since(start));

@@ -374,11 +374,13 @@ impl TaskStatus {
         let Provenance {
             commit,
             uncommitted,
+            chart,
             ..
         } = self.find_files_revision(revision).provenance.clone();
         Provenance {
             commit,
             uncommitted,
+            chart,
             fingerprint: String::new(),
             ..revision.provenance.clone()
         }

@@ -31,7 +31,24 @@ pub async fn show_page(
     Path(id): Path<String>,
     Query(asked): Query<TaskQuery>,
 ) -> Result<Html, PageError> {
-    let task = reader.client.get_status(&id).await?;
+    let found = reader.client.get_status(&id).await;
+    if found
+        .as_ref()
+        .is_err_and(|error| error.status() == Some(404))
+    {
+        let mut applications = reader.client.list_applications().await.unwrap_or_default();
+        applications.retain(|status| status.report.has_name(&id));
+        if let Some(own) = applications.first() {
+            let list = page::TaskList {
+                name: own.report.name.clone(),
+                applications,
+                ..Default::default()
+            };
+            return Ok(page::task_list(&list, Timestamp::now(), reader.signed_in()));
+        }
+    }
+
+    let task = found?;
     let details = read_details(&reader.client, &task, TaskDetails::default()).await;
     Ok(page::task(
         &task,

@@ -25,6 +25,7 @@ pub(super) fn render_applications(applications: &[ApplicationStatus]) -> Html {
                     ul { @for status in carried { li { strong { (status.report.name) } ": " (status.report.reason) } } }
                 }
             }
+            h2 { "Their tasks, and others" }
         }
     }
 }
@@ -36,7 +37,7 @@ pub(super) fn render_application(status: &ApplicationStatus) -> Html {
     html! {
         section.application data-key={ "application-" (report.name) } {
             p.reason.bad[report.state == ApplicationState::Refused].busy[report.state != ApplicationState::Refused] {
-                strong { (report.name) } " (" (report.state.as_str()) "): " (super::message::render_message(&status.describe()))
+                strong { (report.name) } ": " (super::message::render_message(&status.describe()))
             }
             @if !report.changes.is_empty() {
                 details open[report.changes.len() <= 10] {
@@ -47,7 +48,7 @@ pub(super) fn render_application(status: &ApplicationStatus) -> Html {
             @if report.state == ApplicationState::Behind && status.approval.is_none() {
                 form method="post" action="/approve-commit" {
                     input type="hidden" name="name" value=(report.name);
-                    input type="hidden" name="commit" value=(report.commit);
+                    input type="hidden" name="commit" value={ (report.commit) "-" (report.definition) };
                     button.primary { "Release commit " (shorten_commit(&report.commit)) " of " (report.name) }
                 }
             }

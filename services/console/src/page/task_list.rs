@@ -65,8 +65,8 @@ pub fn task_list(list: &TaskList, now: Timestamp, signed_in: Option<&str>) -> Ht
     let content = html! {
         h1 { "Tasks" }
         (render_filter(list))
-        div #live data-changes=(changes) { (task_list_live(list, now)) }
         (super::applications::render_applications(&list.applications))
+        div #live data-changes=(changes) { (task_list_live(list, now)) }
     };
     let frame = Frame {
         refresh: Some(REFRESH),

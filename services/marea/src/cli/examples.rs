@@ -120,6 +120,7 @@ Examples:
   marea apply -f app.yaml --name shop      one file
   marea apply -f overlays/pro --name shop  a folder with kustomization.yaml
   marea apply -f chart --name shop --values pro.yaml --set image.tag=1.5 -m 'Fix the cart'
+  marea apply --chart redis --repo https://charts.example --chart-version '21.*' --wait
   marea apply -f chart --name pr-42 --delete-after 48h
   marea apply -f k8s/ --on-failure revert  return to the last healthy revision if this one fails";
 
@@ -176,7 +177,8 @@ Examples:
 const APPROVE: &str = "\
 Examples:
   marea approve shop --wait                check the canary again, and replace the old pods
-  marea revert shop                        remove the canary instead";
+  marea revert shop                        remove the canary instead
+  marea approve billing --commit 3f9a0c51  release an Application without automated sync";
 
 const PROMOTE: &str = "\
 Examples:
@@ -193,7 +195,8 @@ const FOLLOW: &str = "\
 Examples:
   marea follow https://git.example/shop.git --path chart --values pro.yaml --name shop --repair
   marea follow . --branch fix-cart --path k8s --name fix-cart --delete-after 48h --once --wait
-  marea follow https://git.example/platform.git --apps apps";
+  marea follow --chart oci://registry.example/charts/shop --chart-version '2.*'
+  marea follow https://git.example/platform.git --apps apps --allow-repo '*.github.io' --dry-run";
 
 const NOTIFY: &str = "\
 Examples:

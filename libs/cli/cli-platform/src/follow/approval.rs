@@ -8,7 +8,7 @@ use serde_json::Value;
 use task_model::{
     Problem, Provenance, State, TaskStatus,
     api::{Change, CommitApproval},
-    provenance::{shorten_commit, shorten_text},
+    provenance::shorten_text,
 };
 
 use super::{
@@ -54,7 +54,7 @@ pub(super) async fn describe_pending(
     client: &Client,
     task: Option<&TaskStatus>,
     upload: &Upload,
-    head: &str,
+    release_id: &str,
     change: Provenance,
 ) -> Result<HeadCheck, Failure> {
     let live = task.filter(|task| task.state != State::RolledBack);
@@ -82,8 +82,7 @@ pub(super) async fn describe_pending(
         None => format!("it would change {count}"),
     };
     let detail = format!(
-        "behind, because its sync is not automated; release it with `marea approve {name} --commit {}`; {effect}",
-        shorten_commit(head)
+        "behind, because its sync is not automated; release it with `marea approve {name} --commit {release_id}`; {effect}"
     );
     let is_installed = live.is_some_and(|task| task.state == State::Done);
     Ok(HeadCheck::new(

@@ -12,7 +12,7 @@ use client::{Client, Upload};
 use futures::future::join_all;
 use serde_json::{Value, json};
 use task_model::{
-    Problem, State, TaskName,
+    ObjectRef, Problem, State, TaskName,
     api::{ApplicationReport, ApplicationState},
     text::join_lines,
 };
@@ -41,6 +41,10 @@ struct Trial {
     kinds: BTreeMap<String, (String, String)>,
     /// The same for the objects that its definitions allow.
     defined: Vec<(String, String)>,
+    /// Target of its task.
+    target: Option<String>,
+    /// Its objects without the definitions, which charts may share.
+    objects: Vec<ObjectRef>,
 }
 
 pub(super) async fn run(client: &Client, mut rounds: Rounds<'_>, ui: &mut Ui) -> CommandResult {
@@ -123,10 +127,7 @@ async fn try_subject(
     let id = task
         .filter(|task| task.state != State::RolledBack)
         .map(|task| task.id.to_string());
-    let mut trial = Trial {
-        errors: list_errors(client, id.as_deref(), &upload).await?,
-        ..Trial::default()
-    };
+    let mut trial = Trial::ask_server(client, id.as_deref(), &upload).await?;
     if !upload.options.take_over
         && trial
             .errors
@@ -134,7 +135,7 @@ async fn try_subject(
             .any(|error| TAKEABLE.contains(&error.code.as_str()))
     {
         upload.options.take_over = true;
-        trial.errors = list_errors(client, id.as_deref(), &upload).await?;
+        trial = Trial::ask_server(client, id.as_deref(), &upload).await?;
         trial.needs_take_over = true;
     }
 
@@ -162,14 +163,30 @@ async fn try_subject(
     Ok(trial)
 }
 
-async fn list_errors(
-    client: &Client,
-    id: Option<&str>,
-    upload: &Upload,
-) -> Result<Vec<Problem>, Failure> {
-    let mut problems = client.plan_changes(id, upload).await?.problems;
-    problems.retain(Problem::is_error);
-    Ok(problems)
+impl Trial {
+    async fn ask_server(
+        client: &Client,
+        id: Option<&str>,
+        upload: &Upload,
+    ) -> Result<Self, Failure> {
+        let mut plan = client.plan_changes(id, upload).await?;
+        plan.problems.retain(Problem::is_error);
+        plan.changes.retain(|change| {
+            ["create", "update", "unchanged"].contains(&change.change.as_str())
+                && change.object.kind != schema::other_kinds::DEFINITION
+        });
+
+        Ok(Self {
+            errors: plan.problems,
+            target: upload.options.target.as_ref().map(ToString::to_string),
+            objects: plan
+                .changes
+                .into_iter()
+                .map(|change| change.object)
+                .collect(),
+            ..Self::default()
+        })
+    }
 }
 
 /// A kind that the cluster lacks is no obstacle if another Application defines it.
@@ -186,6 +203,19 @@ fn judge_trial(
             };
         }
     };
+
+    for (name, other) in trials.range(..&subject.name) {
+        if let Ok(other) = other
+            && other.target == trial.target
+            && let Some(object) = trial
+                .objects
+                .iter()
+                .find(|object| other.objects.contains(object))
+        {
+            let reason = format!("{name} also has {object}, which only one task can have");
+            return describe_subject(subject, ApplicationState::Refused, &reason);
+        }
+    }
 
     let mut notes = vec![];
     for error in &trial.errors {

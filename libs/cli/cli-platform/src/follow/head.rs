@@ -426,14 +426,12 @@ impl HeadFollower {
         }
 
         if self.subject.is_manual && !commit.is_approved {
-            return Box::pin(describe_pending(
-                &self.client,
-                task,
-                &upload,
+            let definition = self.subject.hash_for_approval(&commit.versions);
+            let id = task_model::api::format_release_id(
                 &fingerprint.head,
-                change,
-            ))
-            .await;
+                self.subject.has_moving_source().then_some(&definition),
+            );
+            return Box::pin(describe_pending(&self.client, task, &upload, &id, change)).await;
         }
 
         let taker = Box::pin(self.complete_upload(&mut upload, task, commit, fingerprint)).await?;

@@ -128,6 +128,7 @@ pub(super) fn describe_subject(
         state,
         reason: shorten_text(&task_model::text::join_lines(reason)),
         is_manual: subject.is_manual,
+        has_moving_source: subject.has_moving_source(),
         ..ApplicationReport::default()
     }
 }

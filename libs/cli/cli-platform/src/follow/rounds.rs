@@ -92,7 +92,13 @@ impl<'a> Rounds<'a> {
         };
         let mut applications = Applications::default();
         let mut addresses = vec![repository.address.identify()];
-        match &options.name {
+        let name = match (&options.name, options.chart.find_reference()?) {
+            (None, Some(chart)) => Some(chart.find_own_name().parse().map_err(|_| {
+                Failure::usage("the chart's name is none for a task; add --name NAME")
+            })?),
+            (name, _) => name.clone(),
+        };
+        match &name {
             Some(name) => {
                 let subject = Subject::from_options(name, options)?;
                 applications.subjects = Arc::new([(name.clone(), subject)].into());

@@ -169,6 +169,20 @@ impl Subject {
         self.sources.iter().any(|source| !matches!(&source.origin, Origin::Git { revision, .. } if revision.repository.is_none()))
     }
 
+    /// Returns true if a source besides the main one can get another version without a commit.
+    pub(super) fn has_moving_source(&self) -> bool {
+        self.sources.iter().any(|source| match &source.origin {
+            Origin::Chart(chart) => !chart.is_exact(),
+            Origin::Git { revision, .. } => {
+                Some(revision) != self.find_main_revision()
+                    && !revision
+                        .name
+                        .as_deref()
+                        .is_some_and(task_model::provenance::is_commit_id)
+            }
+        })
+    }
+
     /// Describes its sources; empty if that is one path of the followed repository, whose address is `followed`.
     pub(super) fn describe_sources(&self, followed: &str) -> String {
         if self.sources.len() == 1 && !self.has_outside_source() {

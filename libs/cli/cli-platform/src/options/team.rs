@@ -36,8 +36,8 @@ pub struct FollowOptions {
     /// File, folder, chart or overlay in the repository. Relative paths of --values also begin at its top.
     #[arg(long, default_value = ".", value_parser = parse_inner_path, conflicts_with = "chart_name")]
     pub path: String,
-    /// Name of the task.
-    #[arg(long, required_unless_present = "apps")]
+    /// Name of the task [default with --chart: the chart's name].
+    #[arg(long, required_unless_present_any = ["apps", "chart_name", "dry_run"])]
     pub name: Option<TaskName>,
     /// Folder in the repository with Application files of Argo CD. Each is followed as a task.
     #[arg(long, value_name = "FOLDER", value_parser = parse_inner_path, conflicts_with_all = ["name", "path", "ChartOptions"])]
@@ -48,7 +48,7 @@ pub struct FollowOptions {
     /// Let Applications use this Git repository, chart repository or registry; may be repeated.
     ///
     /// A pattern covers everything below it, and `*` stands for any text: 'https://github.com/acme', '*.github.io'. Only
-    /// a pattern that begins with file:// covers folders of this computer.
+    /// a pattern that begins with / or file:// covers folders of this computer.
     #[arg(long, value_name = "PATTERN")]
     pub allow_repo: Vec<String>,
     /// Send Applications for the cluster of this name or address to a --target, or to `default`; may be repeated.

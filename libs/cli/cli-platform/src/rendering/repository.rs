@@ -103,6 +103,12 @@ impl ChartReference {
         }
     }
 
+    /// Returns the name without a path, a tag or a digest.
+    pub fn find_own_name(&self) -> &str {
+        let last = self.name.rsplit('/').next().unwrap_or_default();
+        last.split([':', '@']).next().unwrap_or_default()
+    }
+
     /// Like [`Self::pull`], with the `index` of its repository. A registry has none.
     pub async fn pull_from(&self, index: Option<&ChartIndex>) -> Result<PulledChart, Failure> {
         let folder = create_private_folder()?;
@@ -122,15 +128,26 @@ impl ChartReference {
             run_program(&mut helm, &format!("get the {self}"))
                 .await
                 .map_err(|failure| hide_login(&self.repository, failure))
+                // The index is a fresh one, whose name the user does not know.
+                .map_err(|failure| {
+                    failure.map_text(|text| {
+                        text.replace(" in marea-0 index. (try 'helm repo update')", "")
+                    })
+                })
         };
 
         // Like Docker, accepts a registry on this computer without TLS.
         let is_local = ["oci://localhost:", "oci://127.0.0.1:"]
             .iter()
             .any(|start| self.repository.starts_with(start));
-        if !(is_local && download(&["--plain-http"]).await.is_ok()) {
-            download(&[]).await?;
-        }
+        match download(&[]).await {
+            Err(failure)
+                if is_local && failure.message().contains("HTTP response to HTTPS client") =>
+            {
+                download(&["--plain-http"]).await?
+            }
+            result => result?,
+        };
 
         self.unpack(folder)
     }
@@ -142,12 +159,7 @@ impl ChartReference {
             .next();
         let bytes = fs::read(archive.map(|entry| entry.path()).unwrap_or_default())
             .map_err(describe_file_error)?;
-        let name = self
-            .name
-            .rsplit('/')
-            .next()
-            .and_then(|name| name.split([':', '@']).next())
-            .unwrap_or_default();
+        let name = self.find_own_name();
         let path = folder.path().join(name);
         unpack_files(&bytes, &path)
             .map_err(|error| Failure::failed(format!("cannot unpack the {self}: {error}")))?;

@@ -62,6 +62,8 @@ pub struct ApplicationReport {
     pub changed_by: String,
     /// Hash of the Application and the versions of its further sources.
     pub definition: String,
+    /// True if a further source has a range of versions, a branch or a tag, so that the commit does not fix the objects.
+    pub has_moving_source: bool,
     /// While it is behind: what an approval would change. Long lists and values are shortened.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Change<String>>,
@@ -75,12 +77,18 @@ impl ApplicationReport {
 
     /// Returns the arguments of the command that releases it.
     pub fn format_approval(&self) -> String {
-        format!(
-            "approve {} --commit {}",
-            self.name,
-            shorten_commit(&self.commit)
-        )
+        let id = format_release_id(
+            &self.commit,
+            self.has_moving_source.then_some(&self.definition),
+        );
+        format!("approve {} --commit {id}", self.name)
     }
+}
+
+/// Returns the id with which a commit is approved, optionally only with this [`ApplicationReport::definition`].
+pub fn format_release_id(commit: &str, definition: Option<&str>) -> String {
+    let parts = [Some(commit), definition].into_iter().flatten();
+    parts.map(shorten_commit).collect::<Vec<_>>().join("-")
 }
 
 /// All Applications of one `marea follow --apps`.

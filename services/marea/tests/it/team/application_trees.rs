@@ -291,6 +291,57 @@ async fn without_automated_sync_only_the_approved_commit_is_released_and_only_on
     assert_says(&ok(team.run(FOLLOW)), &["behind", &fifth[..8]]);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn an_approval_releases_no_other_version_of_a_chart_than_the_one_shown() {
+    let Some(team) = Team::cluster_wide() else {
+        return;
+    };
+    let repository = ChartRepository::start(&team).await;
+    let mut application = build_application(
+        &team,
+        "shop",
+        json!([{"repoURL": repository.url, "chart": "shop", "targetRevision": "1.*"}]),
+    );
+    application["spec"]["syncPolicy"] = Value::Null;
+    team.write("apps/shop.yaml", &application.to_string());
+    let commit = team.commit("First");
+    let follow = format!("{FOLLOW} --allow-repo {}", repository.url);
+    let offer = |version| {
+        repository.publish_shop(&team, version);
+        ok(team.run(&follow))
+            .split('`')
+            .find_map(|part| part.strip_prefix("marea "))
+            .expect("a command")
+            .to_owned()
+    };
+
+    let first = offer("1.0.0");
+    let second = offer("1.1.0");
+    for outdated in [first, format!("approve shop --commit {commit}")] {
+        assert_says(&team.run(&outdated).err, &["may have changed", &second]);
+    }
+
+    ok(team.run(&second));
+    ok(team.run(&follow));
+    assert_eq!(read_value(&team, "shop"), "1.1.0 small");
+}
+
+#[test]
+fn a_dry_run_refuses_the_second_application_with_an_object() {
+    let team = Team::start(&[]);
+    team.write("shop/settings.yaml", &write_settings("shop", ""));
+    for name in ["first", "second"] {
+        add_application(&team, name, json!([{"path": "shop"}]));
+    }
+    team.commit("First");
+
+    assert_says(
+        &team.run("follow . --apps apps --dry-run").out,
+        &["first also has ConfigMap/shop", "1 of 2"],
+    );
+}
+
 #[test]
 #[ignore = "servers"]
 fn a_chart_waits_for_the_kind_that_another_application_defines() {

@@ -140,6 +140,11 @@ async fn a_chart_comes_in_the_newest_matching_version_and_a_revert_needs_no_repo
     }
     assert_eq!(read_value(&team, "shop"), "2.1.0 small");
     ok(team.run("revert shop --to 1 --wait"));
+    assert_says(&ok(team.run("status shop")), &["shop 1.1.0 sha256:"]);
+    assert_says(
+        &team.run("apply --chart shop --version 1.0.0").err,
+        &["--chart-version"],
+    );
     assert_eq!(read_value(&team, "shop"), "1.1.0 small");
 }
 

@@ -89,8 +89,14 @@ fn definitions_and_namespaces_go_only_on_request_and_never_with_what_others_have
         list_kept(&team, "operator"),
         ["data", "tools", "widgets.example.test"]
     );
-    ok(team.run("apply -f operator.yaml --wait"));
     ok(team.run("delete user --wait"));
+    let deleted = team.read_json("status operator")["id"].take();
+    ok(team.run(&format!(
+        "delete {} --prune-cluster-wide --wait",
+        deleted.as_str().expect("an id")
+    )));
+    assert_eq!(list_kept(&team, "operator"), ["data", "tools"]);
+    ok(team.run("apply -f operator.yaml --wait"));
 
     team.write("operator.yaml", CLUSTER_ROLE);
     ok(team.run("apply -f operator.yaml --prune-volumes --confirm-prune --wait"));

@@ -98,6 +98,7 @@ impl TaskInstallation {
         }
         let with_cluster = [variables.clone(), logins].concat();
         let applier = start_program(build, "cluster-applier", &with_cluster, folder.path()).await?;
+        variables.push(("MAREA_APPLIER_URL", applier.url.clone()));
         let manager = start_program(build, "yaml-manager", &variables, folder.path()).await?;
         let entrypoint = start_program(build, "entrypoint", &variables, folder.path()).await?;
         let status_worker =

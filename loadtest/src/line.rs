@@ -98,9 +98,13 @@ impl TaskInstallation {
         }
         let with_cluster = [variables.clone(), logins].concat();
         let applier = start_program(build, "cluster-applier", &with_cluster, folder.path()).await?;
-        variables.push(("MAREA_APPLIER_URL", applier.url.clone()));
         let manager = start_program(build, "yaml-manager", &variables, folder.path()).await?;
-        let entrypoint = start_program(build, "entrypoint", &variables, folder.path()).await?;
+        let with_applier = [
+            variables.clone(),
+            vec![("MAREA_APPLIER_URL", applier.url.clone())],
+        ]
+        .concat();
+        let entrypoint = start_program(build, "entrypoint", &with_applier, folder.path()).await?;
         let status_worker =
             start_program(build, "status-worker", &variables, folder.path()).await?;
         let routes = [

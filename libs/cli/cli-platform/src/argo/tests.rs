@@ -235,7 +235,7 @@ fn an_application_whose_objects_would_differ_is_skipped_with_the_field() {
             "orphan",
         ),
         (
-            json!({"syncPolicy": {"managedNamespaceMetadata": {"labels": {"a": "b"}}}}),
+            json!({"syncPolicy": {"managedNamespaceMetadata": {"labels": {"a": "b"}}, "syncOptions": ["CreateNamespace=true"]}}),
             "managedNamespaceMetadata",
         ),
         (
@@ -255,7 +255,7 @@ fn an_application_whose_objects_would_differ_is_skipped_with_the_field() {
             "wildcard",
         ),
         (
-            json!({"source": {"repoURL": "https://charts.example", "chart": "redis"}}),
+            json!({"source": {"repoURL": "https://other.example", "chart": "redis"}}),
             "--allow-repo",
         ),
     ] {

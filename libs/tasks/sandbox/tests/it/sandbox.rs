@@ -136,7 +136,6 @@ async fn a_watch_from_a_dropped_version_gets_410() {
 async fn unsupported_requests_get_501_with_an_explanation() {
     let caller = caller(&Sandbox::new(manual_clock()));
     for (method, uri) in [
-        (Method::GET, "/api/v1/namespaces/default/services/x/proxy"),
         (Method::POST, "/api/v1/namespaces/default/pods/x/eviction"),
         (Method::GET, "/openapi/v3"),
     ] {

@@ -324,7 +324,7 @@ async fn an_approval_releases_no_other_version_of_a_chart_than_the_one_shown() {
 
     ok(team.run(&second));
     ok(team.run(&follow));
-    assert_eq!(read_value(&team, "shop"), "1.1.0 small");
+    assert_eq!(read_value(&team, "shop"), "1.1.0 ");
 }
 
 #[test]

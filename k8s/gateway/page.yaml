@@ -14,6 +14,7 @@ spec:
         - path: {type: PathPrefix, value: /system}
         - path: {type: PathPrefix, value: /tasks}
         - path: {type: PathPrefix, value: /upload}
+        - path: {type: PathPrefix, value: /approve-commit}
         - path: {type: PathPrefix, value: /changes}
         - path: {type: PathPrefix, value: /costs}
         - path: {type: PathPrefix, value: /standings}

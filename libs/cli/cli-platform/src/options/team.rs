@@ -47,7 +47,7 @@ pub struct FollowOptions {
     pub adopt: Vec<TaskName>,
     /// Let Applications use this Git repository, chart repository or registry; may be repeated.
     ///
-    /// A pattern covers everything below it, and `*` stands for any text: 'https://github.com/acme', '*.github.io'. Only
+    /// A pattern covers everything below it, and `*` stands for any text: `https://github.com/acme`, `*.github.io`. Only
     /// a pattern that begins with / or file:// covers folders of this computer.
     #[arg(long, value_name = "PATTERN")]
     pub allow_repo: Vec<String>,

@@ -1,6 +1,8 @@
 //! Namespaces and CustomResourceDefinitions, whose deletion also deletes the objects in them or of them, and the order in
 //! which a task's objects go.
 
+use std::cmp::Reverse;
+
 use schema::{
     kinds::{AllowedKind, Kind},
     other_kinds::{DEFINITION, intern_extra_kind},
@@ -26,6 +28,20 @@ pub(crate) fn find_deletion_step(kind: &AllowedKind) -> u8 {
         _ if kind.is("Namespace") => 3,
         _ => 2,
     }
+}
+
+/// Returns the order within a step. Objects with the same place are deleted concurrently. `object` is a manifest, or the
+/// metadata of a live object.
+///
+/// A ClusterRole that gathers the rules of others goes before them. Otherwise Kubernetes updates it for their deletion,
+/// which creates it again.
+pub(crate) fn find_deletion_place(kind: &AllowedKind, object: &Value) -> (Reverse<u8>, bool) {
+    let gathers_rules = kind.is("ClusterRole")
+        && (object["aggregationRule"].is_object()
+            || view::list(object, "/metadata/managedFields")
+                .iter()
+                .any(|entry| entry["fieldsV1"]["f:aggregationRule"].is_object()));
+    (Reverse(kind.tier), !gathers_rules)
 }
 
 /// Returns why a Namespace or a definition has to stay; `None` if it may be deleted. `staying` are the task's own objects

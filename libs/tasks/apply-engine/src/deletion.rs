@@ -16,7 +16,7 @@ use task_model::{
 };
 
 use self::selection::Selection;
-use crate::containers::find_deletion_step;
+use crate::containers::{find_deletion_place, find_deletion_step};
 use crate::{
     StepError,
     api::{Accept, Call, Error, WriteMode},
@@ -164,8 +164,9 @@ async fn delete_step(cluster: &TaskApi, selection: &Selection, step: u8) -> Resu
         .collect();
     deletable.retain(|(kind, _)| find_deletion_step(kind) == step);
 
-    deletable.sort_by_key(|(kind, _)| std::cmp::Reverse(kind.tier));
-    for tier in deletable.chunk_by(|(a, _), (b, _)| a.tier == b.tier) {
+    let find_place = |(kind, object): &(&AllowedKind, &Value)| find_deletion_place(kind, object);
+    deletable.sort_by_key(find_place);
+    for tier in deletable.chunk_by(|a, b| find_place(a) == find_place(b)) {
         let deletes = tier
             .iter()
             .map(|&(kind, object)| cluster.delete_live(kind, object));

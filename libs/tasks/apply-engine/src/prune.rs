@@ -10,7 +10,7 @@ use schema::kinds::Kind;
 use serde_json::Value;
 use task_model::{ObjectRef, Options, Problem, Rendered, annotations};
 
-use crate::containers::{find_deletion_step, find_reason_to_keep};
+use crate::containers::{find_deletion_place, find_deletion_step, find_reason_to_keep};
 use crate::{
     StepError,
     api::Call,
@@ -293,17 +293,13 @@ pub(crate) async fn prune(
         pruned.warnings.extend(kept);
     }
 
-    deletable.sort_by_key(|(desired, _)| {
-        (
-            find_deletion_step(desired.kind),
-            std::cmp::Reverse(desired.kind.tier),
-        )
-    });
+    let find_place = |desired: &DesiredObject| find_deletion_place(desired.kind, &desired.manifest);
+    deletable.sort_by_key(|(desired, _)| (find_deletion_step(desired.kind), find_place(desired)));
     let mut steps = deletable
         .chunk_by(|(a, _), (b, _)| find_deletion_step(a.kind) == find_deletion_step(b.kind))
         .peekable();
     while let Some(step) = steps.next() {
-        for tier in step.chunk_by(|(a, _), (b, _)| a.kind.tier == b.kind.tier) {
+        for tier in step.chunk_by(|(a, _), (b, _)| find_place(a) == find_place(b)) {
             for deleted in join_all(
                 tier.iter()
                     .map(|(desired, uid)| delete_object(cluster, desired, uid)),

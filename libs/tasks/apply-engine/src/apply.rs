@@ -76,7 +76,7 @@ pub(crate) struct Applier {
     pub rules: WriteRules,
     pub makes_namespaces: bool,
     pub queue: Option<Arc<str>>,
-    pub new_definitions: Arc<tokio::sync::Notify>,
+    pub custom_writes: Arc<tokio::sync::Notify>,
 }
 
 impl Applier {
@@ -130,9 +130,9 @@ impl Applier {
         if writes
             .completed
             .iter()
-            .any(|(desired, _)| desired.kind.is(schema::other_kinds::DEFINITION))
+            .any(|(desired, _)| desired.kind.is_custom)
         {
-            self.new_definitions.notify_one();
+            self.custom_writes.notify_one();
         }
         let held = result?;
         let Writes {

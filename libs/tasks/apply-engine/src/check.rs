@@ -63,11 +63,8 @@ impl Checker {
         rendered: &Rendered,
         job_ends: JobEnds,
     ) -> Result<Observation, StepError> {
-        let all = [
-            desired_objects(rendered),
-            self.succession.emptied_settings.clone(),
-        ]
-        .concat();
+        let mut all = desired_objects(rendered);
+        all.extend_from_slice(&self.succession.emptied_settings);
         let TaskObjects {
             mut live,
             version,

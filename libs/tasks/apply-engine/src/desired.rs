@@ -359,7 +359,7 @@ impl DesiredObject {
         if !pinned.is_empty() {
             return pinned.to_owned();
         }
-        let mut text = String::new();
+        let mut text = vec![];
         match &self.manifest["spec"] {
             Value::Null => write_canonical_json(&self.content_without_secrets(), &mut text),
             spec => write_canonical_json(spec, &mut text),
@@ -452,25 +452,25 @@ pub(crate) fn is_kept(object: &Value) -> bool {
 
 /// Writes a value as text for the hash, with sorted keys. `serde_json` sorts keys only if no crate in the build enables
 /// `preserve_order`.
-fn write_canonical_json(value: &Value, out: &mut String) {
+fn write_canonical_json(value: &Value, out: &mut Vec<u8>) {
     match value {
         Value::Object(map) => {
             let sorted: BTreeMap<_, _> = map.iter().collect();
             for (key, value) in sorted {
-                out.push_str(&Value::String(key.clone()).to_string());
+                serde_json::to_writer(&mut *out, key).expect("a text is JSON");
                 write_canonical_json(value, out);
             }
-            out.push('}');
+            out.push(b'}');
         }
         Value::Array(items) => {
             items
                 .iter()
                 .for_each(|item| write_canonical_json(item, out));
-            out.push(']');
+            out.push(b']');
         }
         scalar => {
-            out.push_str(&scalar.to_string());
-            out.push(',');
+            serde_json::to_writer(&mut *out, scalar).expect("a value is JSON");
+            out.push(b',');
         }
     }
 }

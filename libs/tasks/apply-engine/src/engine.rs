@@ -27,8 +27,8 @@ pub struct Engine {
     pub(crate) queue: Option<Arc<str>>,
     /// Times of the pods that the watch has seen, if they are measured.
     pub(crate) pod_times: Option<PodTimes>,
-    /// Wakes the watch of all kinds when a session has written a definition.
-    pub(crate) new_definitions: Arc<Notify>,
+    /// Wakes the watch of all kinds when a session has written a custom object.
+    pub(crate) custom_writes: Arc<Notify>,
 }
 
 impl Engine {
@@ -42,7 +42,7 @@ impl Engine {
             stable_time: StableTime::default(),
             queue: None,
             pod_times: None,
-            new_definitions: Arc::default(),
+            custom_writes: Arc::default(),
         }
     }
 
@@ -131,7 +131,7 @@ impl Engine {
                 clock: self.clock.clone(),
             },
             finished_jobs: self.finished_jobs.clone(),
-            new_definitions: self.new_definitions.clone(),
+            custom_writes: self.custom_writes.clone(),
             makes_namespaces: self.makes_namespaces,
             jobs_version: 0,
             credentials: None,

@@ -2,7 +2,7 @@
 
 use futures::future::try_join_all;
 use manifests::rollouts::is_check;
-use task_model::{Health, ObjectStatus, Rendered, object::NOT_PRUNED};
+use task_model::{Health, ObjectRef, ObjectStatus, Rendered, object::NOT_PRUNED};
 
 use crate::{
     StepError,
@@ -25,12 +25,18 @@ pub(crate) async fn find_other_objects(
     current: &Rendered,
     earlier: &[Rendered],
 ) -> Vec<ObjectStatus> {
-    let is_other = |desired: &DesiredObject| {
-        !is_kept_earlier(desired)
-            && !shown
-                .iter()
-                .any(|status| status.object.is_same(&desired.object))
-    };
+    let is_shown = |object: &ObjectRef| shown.iter().any(|status| status.object.is_same(object));
+    let mut all = earlier
+        .iter()
+        .chain([current])
+        .flat_map(|revision| &revision.objects);
+    // The usual case needs no copies of the manifests.
+    if all.all(|object| is_shown(&view::object_ref(&object.manifest))) {
+        return vec![];
+    }
+
+    let is_other =
+        |desired: &DesiredObject| !is_kept_earlier(desired) && !is_shown(&desired.object);
     let own = desired_objects(current);
     let mut others = dropped_objects(
         &Rendered::default(),

@@ -50,7 +50,7 @@ pub struct Session {
     pub(crate) succession: Arc<Succession>,
     pub(crate) live: Option<Arc<Rendered>>,
     pub(crate) finds_edits: bool,
-    pub(crate) new_definitions: Arc<tokio::sync::Notify>,
+    pub(crate) custom_writes: Arc<tokio::sync::Notify>,
 }
 
 impl Session {

@@ -24,6 +24,19 @@ pub const FILE_NAME: &str = "Chart.yaml";
 /// Beginning of each document in Helm's output. The path of the template follows.
 const SOURCE_MARK: &str = "\n---\n# Source: ";
 
+/// A run of `helm template`.
+struct HelmCall<'a> {
+    chart: &'a Path,
+    /// The chart, or a copy of it.
+    folder: &'a Path,
+    release: Release<'a>,
+    values: &'a ChartValues,
+    pass: Pass,
+    /// Replaces the cluster of the release.
+    kube_version: Option<&'a str>,
+    may_look_up: bool,
+}
+
 pub(super) fn is_chart(path: &Path) -> bool {
     path.join(FILE_NAME).is_file() || (path.is_file() && is_archive(path))
 }
@@ -42,8 +55,16 @@ pub(super) async fn render_chart(
         counts_revisions: usage.reads_revision,
         ..ProgramOutput::default()
     };
+
+    // With a cluster, Helm takes three times as long.
+    let kube_version = match release.cluster {
+        Some(cluster) if usage.reads_only_version() => {
+            find_plain_version(&cluster.read_capabilities().await?.version)
+        }
+        _ => None,
+    };
     let mut own = *release;
-    if !usage.may_read_cluster() {
+    if kube_version.is_some() || !usage.may_read_cluster() {
         own.cluster = None;
     }
 
@@ -67,11 +88,16 @@ pub(super) async fn render_chart(
         copy.set_revision(release.revision).map_err(cannot_copy)?;
     }
 
-    let folder = copy.as_ref().map_or(chart, ChartCopy::path);
-    output.files = match (
-        Box::pin(run_with_definitions(chart, folder, &own, values, pass)).await,
-        &usage.pointer,
-    ) {
+    let call = HelmCall {
+        chart,
+        folder: copy.as_ref().map_or(chart, ChartCopy::path),
+        release: own,
+        values,
+        pass,
+        kube_version,
+        may_look_up: usage.may_look_up(),
+    };
+    output.files = match (Box::pin(call.run_with_definitions()).await, &usage.pointer) {
         (Err(failure), Some(pointer)) => {
             let cause = format!("{} {}", pointer.display(), StandIn::LfsPointer.describe());
             return Err(failure.map_text(|text| format!("{text}; {cause}")));
@@ -97,80 +123,98 @@ pub(super) async fn render_chart(
     Ok(output)
 }
 
-/// Renders the chart for a cluster that has the definitions in its folders `crds`, as `helm install` does.
-///
-/// Helm also refuses kinds that a template or another task is about to define. The server decides about those.
-async fn run_with_definitions(
-    chart: &Path,
-    folder: &Path,
-    release: &Release<'_>,
-    values: &ChartValues,
-    pass: Pass,
-) -> Result<Vec<RenderedFile>, Failure> {
-    loop {
-        let rendered = run_helm(chart, folder, release, values, pass).await;
-        let Some(cluster) = release.cluster else {
-            return rendered;
+impl HelmCall<'_> {
+    /// Renders the chart for a cluster that has the definitions in its folders `crds`, as `helm install` does.
+    ///
+    /// Helm also refuses kinds that a template or another task is about to define. The server decides about those.
+    async fn run_with_definitions(&self) -> Result<Vec<RenderedFile>, Failure> {
+        let release = &self.release;
+        loop {
+            let rendered = self.run().await;
+            let Some(cluster) = release.cluster else {
+                return rendered;
+            };
+
+            let resources = match &rendered {
+                _ if matches!(release.definitions, DefinitionRule::Require) => return rendered,
+                Ok(_) if release.is_upgrade => return rendered,
+                Ok(files) => {
+                    let definitions = files.iter().filter(|file| is_definition_file(&file.name));
+                    list_resources(
+                        &definitions
+                            .flat_map(|file| parse_documents(&file.content))
+                            .collect::<Vec<_>>(),
+                    )
+                }
+                Err(failure) => list_missing_resources(failure.message()),
+            };
+            if !cluster.expect_resources(resources).await? {
+                return rendered;
+            }
+        }
+    }
+
+    async fn run(&self) -> Result<Vec<RenderedFile>, Failure> {
+        let Self {
+            chart,
+            folder,
+            release,
+            values,
+            ..
+        } = *self;
+        let namespace = if release.namespace.is_empty() {
+            "default"
+        } else {
+            release.namespace
         };
 
-        let resources = match &rendered {
-            _ if matches!(release.definitions, DefinitionRule::Require) => return rendered,
-            Ok(_) if release.is_upgrade => return rendered,
-            Ok(files) => {
-                let definitions = files.iter().filter(|file| is_definition_file(&file.name));
-                list_resources(
-                    &definitions
-                        .flat_map(|file| parse_documents(&file.content))
-                        .collect::<Vec<_>>(),
-                )
+        let mut helm = prepare_without_cluster("helm");
+        helm.args(["template", &format!("--namespace={namespace}")]);
+        helm.args((self.pass == Pass::First).then_some("--include-crds"));
+        helm.args(release.is_upgrade.then_some("--is-upgrade"));
+        helm.args(
+            self.kube_version
+                .map(|version| format!("--kube-version={version}")),
+        );
+        if let Some(cluster) = release.cluster {
+            helm.args(list_cluster_options().await?);
+            cluster.connect(&mut helm, self.may_look_up).await?;
+        }
+        helm.args(&values.arguments)
+            .args(["--", release.name])
+            .arg(folder);
+
+        match run_program(
+            &mut helm,
+            &format!("render the chart in {}", chart.display()),
+        )
+        .await
+        {
+            Ok(output) => Ok(split_output(chart, &output)),
+            Err(failure) => {
+                let failure = failure.map_text(|text| {
+                    text.replace(&*folder.to_string_lossy(), &chart.to_string_lossy())
+                });
+                Err(locate_failure(chart, values, failure))
             }
-            Err(failure) => list_missing_resources(failure.message()),
-        };
-        if !cluster.expect_resources(resources).await? {
-            return rendered;
         }
     }
 }
 
-/// Renders `folder`, which is the chart or a copy of it.
-async fn run_helm(
-    chart: &Path,
-    folder: &Path,
-    release: &Release<'_>,
-    values: &ChartValues,
-    pass: Pass,
-) -> Result<Vec<RenderedFile>, Failure> {
-    let mut helm = prepare_without_cluster("helm");
-    let namespace = if release.namespace.is_empty() {
-        "default"
-    } else {
-        release.namespace
-    };
-    helm.args(["template", &format!("--namespace={namespace}")]);
-    helm.args((pass == Pass::First).then_some("--include-crds"));
-    helm.args(release.is_upgrade.then_some("--is-upgrade"));
-    if let Some(cluster) = release.cluster {
-        helm.args(list_cluster_options().await?);
-        cluster.connect(&mut helm).await?;
-    }
-    helm.args(&values.arguments)
-        .args(["--", release.name])
-        .arg(folder);
-
-    match run_program(
-        &mut helm,
-        &format!("render the chart in {}", chart.display()),
-    )
-    .await
-    {
-        Ok(output) => Ok(split_output(chart, &output)),
-        Err(failure) => {
-            let failure = failure.map_text(|text| {
-                text.replace(&*folder.to_string_lossy(), &chart.to_string_lossy())
-            });
-            Err(locate_failure(chart, values, failure))
-        }
-    }
+/// Returns the version of a cluster if it gives a chart the same `.Capabilities.KubeVersion` as an option. Helm rewrites
+/// those with a suffix.
+fn find_plain_version(version: &Value) -> Option<&str> {
+    let whole = version["gitVersion"].as_str()?;
+    let start = format!(
+        "v{}.{}.",
+        version["major"].as_str()?,
+        version["minor"].as_str()?
+    );
+    whole
+        .strip_prefix(&start)?
+        .bytes()
+        .all(|byte| byte.is_ascii_digit())
+        .then_some(whole)
 }
 
 /// Replaces the name of the chart in an error by its folder, and adds the file and the line to the summary.

@@ -78,6 +78,8 @@ struct Requests {
     discovered: BTreeSet<String>,
     /// True if the last request has read these again, as each `lookup` does first.
     announces_lookup: bool,
+    /// True while a chart without `lookup` is rendered. Helm then asks only whether the rendered objects exist.
+    hides_objects: bool,
     disguise: Disguise,
     /// First error of the server.
     failure: Option<Failure>,
@@ -110,8 +112,14 @@ impl ClusterView {
         }
     }
 
-    /// Gives a program the kubeconfig of the endpoint.
-    pub(super) async fn connect(&self, program: &mut Command) -> Result<(), Failure> {
+    /// Gives a program the kubeconfig of the endpoint. Without `may_look_up`, the cluster seems to have no objects.
+    pub(super) async fn connect(
+        &self,
+        program: &mut Command,
+        may_look_up: bool,
+    ) -> Result<(), Failure> {
+        self.shared.requests.lock().hides_objects = !may_look_up;
+
         let folder = self
             .endpoint
             .get_or_try_init(|| self.start_endpoint())
@@ -325,6 +333,7 @@ impl Shared {
                 requests.announces_lookup = !requests.discovered.insert(api_version);
                 Ok(Some(document))
             }
+            Some(Route::Objects(_)) if self.requests.lock().hides_objects => Ok(None),
             Some(Route::Objects(request)) => {
                 let is_lookup = std::mem::take(&mut self.requests.lock().announces_lookup);
                 let mut answer = self.look_up(&request).await?;

@@ -132,7 +132,7 @@ impl Kustomize<'_> {
         if let Some(options) = &self.helm_options {
             kubectl.env("MAREA_HELM_OPTIONS", options);
             if let Some(cluster) = self.release.cluster {
-                cluster.connect(&mut kubectl).await?;
+                cluster.connect(&mut kubectl, true).await?;
             }
         }
         run_program(

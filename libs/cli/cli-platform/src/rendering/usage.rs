@@ -34,7 +34,10 @@ pub struct ChartUsage {
     /// True if a file is an archive or cannot be read, so that it may use anything.
     is_unknown: bool,
     varies: bool,
-    reads_capabilities: bool,
+    /// True for `.Capabilities.KubeVersion`, and for `kubeVersion` in Chart.yaml.
+    reads_version: bool,
+    /// True for any other use of `.Capabilities`.
+    reads_apis: bool,
     reads_files: bool,
     /// True for the function `lookup`.
     looks_up: bool,
@@ -95,7 +98,7 @@ impl ChartUsage {
         self.add_text(&text);
         self.inputs.update(&bytes);
         self.is_unknown |= is_archive(&path);
-        self.reads_capabilities |= path.ends_with(chart::FILE_NAME) && text.contains("kubeVersion");
+        self.reads_version |= path.ends_with(chart::FILE_NAME) && text.contains("kubeVersion");
         if text.starts_with("version ") && StandIn::find(&bytes) == Some(StandIn::LfsPointer) {
             self.pointer = Some(path);
         }
@@ -113,7 +116,11 @@ impl ChartUsage {
                 .iter()
                 .any(|start| word.starts_with(start))
         });
-        self.reads_capabilities |= text.contains("Capabilities");
+        for rest in text.split("Capabilities").skip(1) {
+            let is_version = rest.starts_with(".KubeVersion");
+            self.reads_version |= is_version;
+            self.reads_apis |= !is_version;
+        }
         self.reads_clock |= ["now |", "now|", "now)", "now }", "now}", "now.Unix"]
             .iter()
             .any(|call| text.contains(call));
@@ -133,7 +140,16 @@ impl ChartUsage {
 
     /// Returns false if the objects are the same on every cluster.
     pub fn may_read_cluster(&self) -> bool {
-        self.is_unknown || self.looks_up || self.reads_capabilities
+        self.may_look_up() || self.reads_version || self.reads_apis
+    }
+
+    /// Returns true if the objects may depend on the version of the cluster, and on nothing else of it.
+    pub fn reads_only_version(&self) -> bool {
+        self.reads_version && !self.reads_apis && !self.may_look_up()
+    }
+
+    pub fn may_look_up(&self) -> bool {
+        self.is_unknown || self.looks_up
     }
 
     /// Returns false if only the templates and the values of the chart count.

@@ -11,7 +11,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::select_watched;
 use crate::{Engine, StepError, desired::find_known_kind};
 
-/// Longest time until a kind is watched that another process has defined.
+/// Longest time until a new kind is watched, unless this process applies one of its objects.
 const DISCOVERY_PAUSE: Duration = Duration::from_secs(30);
 /// Time after which the discovery has a new definition.
 const PUBLICATION_TIME: Duration = Duration::from_millis(500);
@@ -64,7 +64,7 @@ impl Engine {
         waits: bool,
     ) -> Result<Vec<&'static AllowedKind>, StepError> {
         if waits
-            && tokio::time::timeout(DISCOVERY_PAUSE, self.new_definitions.notified())
+            && tokio::time::timeout(DISCOVERY_PAUSE, self.custom_writes.notified())
                 .await
                 .is_ok()
         {

@@ -45,6 +45,9 @@ data:
 ---
 {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}
 "#;
+/// Needs nothing else of the cluster, so Helm gets it as an option.
+const CLUSTER_VERSION: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: version}, \
+    data: {whole: '{{ .Capabilities.KubeVersion }}', parts: '{{ toJson .Capabilities.KubeVersion }}'}}";
 /// Changes in each upgrade, also with Helm.
 const NEW_PASSWORD: &str = "{apiVersion: v1, kind: Secret, metadata: {name: cookie}, stringData: {key: '{{ randAlphaNum 20 }}'}}";
 
@@ -54,7 +57,7 @@ pub fn write_all(team: &Team) -> PathBuf {
     let charts: [(&str, &[&str]); 3] = [
         ("database", &[KEPT_PASSWORD, DATABASE]),
         ("proxy", &[CERTIFICATE, CLUSTER_FACTS, &web]),
-        ("login", &[NEW_PASSWORD, &web]),
+        ("login", &[NEW_PASSWORD, CLUSTER_VERSION, &web]),
     ];
 
     for (name, templates) in charts {

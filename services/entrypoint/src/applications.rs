@@ -161,31 +161,24 @@ pub async fn approve_commit(
         return Err(HttpError::conflict("other-commit", detail));
     }
 
-    let actor = caller.actor.clone();
-    let approval = if !report.commit.is_empty()
+    let was_shown = !report.commit.is_empty()
         && [&report.commit, &report.changed_by]
             .iter()
-            .any(|id| id.starts_with(commit))
-    {
-        CommitApproval {
-            commit: report.commit.clone(),
-            definition: report.definition.clone(),
-            actor,
-        }
-    } else if is_commit_id(commit) {
-        CommitApproval {
-            commit: commit.to_owned(),
-            definition: String::new(),
-            actor,
-        }
-    } else {
+            .any(|id| id.starts_with(commit));
+    if !was_shown && !is_commit_id(commit) {
         let detail = format!(
             "the Application shows commit {}; to release another one, give its full id",
             shorten_commit(&report.commit)
         );
         return Err(HttpError::conflict("other-commit", detail));
-    };
+    }
 
+    let approval = CommitApproval {
+        commit: if was_shown { &report.commit } else { commit }.to_owned(),
+        was_shown,
+        definition: report.definition.clone(),
+        actor: caller.actor.clone(),
+    };
     records
         .put_commit_approval(&caller.tenant.name, &name, &approval)
         .await?;

@@ -33,7 +33,7 @@ pub async fn run(
         return Ok(ui.print_result(&json!({"name": name, "commit": commit}), name, text)?);
     }
 
-    // The follower removes the approval, and reports what it has done.
+    // The follower first removes the approval, and then sends its new report.
     let deadline = Instant::now() + options.waiting.timeout;
     let mut status = approved.clone();
     while status.approval.is_some()

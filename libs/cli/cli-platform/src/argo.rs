@@ -134,12 +134,12 @@ pub fn parse_source(source: &Value) -> SourceSettings {
     if settings.has_helm && settings.has_directory() {
         settings
             .unsupported
-            .push("directory beside helm".to_owned());
+            .push("directory together with helm".to_owned());
     }
     if !settings.kustomize.is_null() && (settings.has_helm || settings.has_directory()) {
         settings
             .unsupported
-            .push("kustomize beside helm or directory".to_owned());
+            .push("kustomize together with helm or directory".to_owned());
     }
     // Even an empty one selects a plugin.
     if source["plugin"]

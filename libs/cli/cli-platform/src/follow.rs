@@ -33,6 +33,7 @@ mod subject;
 mod task;
 #[cfg(test)]
 mod tests;
+mod trust;
 mod waves;
 
 use std::{collections::BTreeSet, pin::pin};

@@ -27,7 +27,7 @@ pub use admin::{
 };
 pub use applications::{
     ApplicationReport, ApplicationState, ApplicationStatus, ApplicationsReport, CommitApproval,
-    MAX_REPORTED_APPLICATIONS, format_release_id,
+    MAX_REPORTED_APPLICATIONS, format_approval,
 };
 pub use explanation::{Explanation, ObjectPods, PodStatus};
 pub use follow::{FollowReport, FollowStatus, FollowedTask};

@@ -60,7 +60,7 @@ impl Fields {
     }
 
     pub(super) fn add_spec(&mut self, spec: &Value) {
-        // Without automated sync, whoever syncs decides, and Argo CD does not prune unless asked.
+        // A manual sync of Argo CD prunes only on request.
         let automated = &spec["syncPolicy"]["automated"];
         if !automated.is_object() || automated["enabled"] == false {
             self.pruning = Pruning::Confirmed;

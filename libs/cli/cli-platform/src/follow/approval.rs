@@ -35,16 +35,18 @@ pub(super) async fn find_approved_head(
     };
 
     let is_same = match &commit.definitions {
-        _ if !approval.definition.is_empty() => {
-            approval.definition == subject.hash_for_approval(versions)
+        // The commit may have changed its own Application.
+        Some(definitions)
+            if !approval.was_shown
+                && versions.list_pins().is_empty()
+                && definitions.knows_commit(&approval.commit).await? =>
+        {
+            definitions
+                .list_equal_commits(&approval.commit, &subject.definition)
+                .await?
+                .contains(&approval.commit)
         }
-        // Nobody has seen the versions of the other sources.
-        _ if !versions.list_pins().is_empty() => false,
-        Some(definitions) if definitions.knows_commit(&approval.commit).await? => definitions
-            .list_equal_commits(&approval.commit, &subject.definition)
-            .await?
-            .contains(&approval.commit),
-        _ => true,
+        _ => approval.definition == subject.hash_for_approval(versions),
     };
     Ok(is_same.then_some(approved))
 }
@@ -54,7 +56,7 @@ pub(super) async fn describe_pending(
     client: &Client,
     task: Option<&TaskStatus>,
     upload: &Upload,
-    release_id: &str,
+    command: &str,
     change: Provenance,
 ) -> Result<HeadCheck, Failure> {
     let live = task.filter(|task| task.state != State::RolledBack);
@@ -68,11 +70,6 @@ pub(super) async fn describe_pending(
     changes.truncate(MAX_SHOWN_OBJECTS);
     changes.iter_mut().for_each(shorten_change);
 
-    let name = upload
-        .name
-        .as_ref()
-        .map(ToString::to_string)
-        .unwrap_or_default();
     let effect = match plan
         .problems
         .iter()
@@ -82,7 +79,7 @@ pub(super) async fn describe_pending(
         None => format!("it would change {count}"),
     };
     let detail = format!(
-        "behind, because its sync is not automated; release it with `marea approve {name} --commit {release_id}`; {effect}"
+        "behind, because its sync is not automated; release it with `marea {command}`; {effect}"
     );
     let is_installed = live.is_some_and(|task| task.state == State::Done);
     Ok(HeadCheck::new(

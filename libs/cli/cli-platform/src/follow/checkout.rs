@@ -14,7 +14,10 @@ use std::{
 use cli_base::{CommandResult, failure::Failure};
 use tempfile::TempDir;
 
-use super::snapshot::{Snapshot, TreeEntry};
+use super::{
+    snapshot::{Snapshot, TreeEntry},
+    trust::Trust,
+};
 use crate::program::{create_private_folder, describe_file_error};
 
 /// Maximum number of links in one path, as in Linux.
@@ -28,16 +31,19 @@ pub(super) struct Checkout {
     /// Files, links and folders that are written.
     written: BTreeSet<PathBuf>,
     pathspecs: BTreeSet<String>,
+    /// The other repositories that the files may name.
+    pub trust: Trust,
 }
 
 impl Checkout {
-    pub(super) fn new(snapshot: Arc<Snapshot>) -> Result<Self, Failure> {
+    pub(super) fn new(snapshot: Arc<Snapshot>, trust: Trust) -> Result<Self, Failure> {
         let snapshots = vec![(PathBuf::new(), snapshot)];
         Ok(Self {
             folder: create_private_folder()?,
             snapshots,
             written: BTreeSet::new(),
             pathspecs: BTreeSet::new(),
+            trust,
         })
     }
 
@@ -160,9 +166,14 @@ impl Checkout {
                 }
                 Some(TreeEntry::Submodule(commit)) => {
                     self.watch(&resolved);
-                    let submodule = snapshot
-                        .read_submodule(resolved.strip_prefix(&top).unwrap_or(&resolved), &commit)
+                    let address = snapshot
+                        .find_submodule(resolved.strip_prefix(&top).unwrap_or(&resolved))
                         .await?;
+                    self.trust.require(
+                        &address.0,
+                        format_args!("the submodule {}", resolved.display()),
+                    )?;
+                    let submodule = Snapshot::read_submodule(address, &commit).await?;
                     self.snapshots.push((resolved.clone(), submodule));
                 }
                 Some(TreeEntry::File) | None => {}

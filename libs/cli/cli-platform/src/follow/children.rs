@@ -185,8 +185,8 @@ impl GitFiles for Remotes {
         paths: &'a [PathBuf],
     ) -> LocalBoxFuture<'a, Result<Vec<Value>, Failure>> {
         async move {
-            let mut checkout =
-                Checkout::new(self.find_head(revision).await?.read_snapshot().await?)?;
+            let snapshot = self.find_head(revision).await?.read_snapshot().await?;
+            let mut checkout = Checkout::new(snapshot, self.trust.clone())?;
             checkout.provide(paths).await?;
 
             let contents = paths.iter().map(|path| {

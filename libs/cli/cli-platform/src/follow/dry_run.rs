@@ -18,6 +18,7 @@ use task_model::{
 };
 
 use super::{
+    conflicts::OWNED_BY_TASK,
     head::wait_for_turn,
     output::Printer,
     overview::{describe_subject, list_without_tasks},
@@ -29,7 +30,11 @@ use super::{
 };
 
 /// Codes of the problems that `--take-over` may solve.
-const TAKEABLE: [&str; 3] = ["already_exists", "owned_by_task", "conflict"];
+const TAKEABLE: [&str; 3] = ["already_exists", OWNED_BY_TASK, "conflict"];
+
+type Trials = BTreeMap<TaskName, Result<Trial, Failure>>;
+/// The first Application that has an object, by target and object.
+type Owners<'a> = BTreeMap<(&'a Option<String>, &'a ObjectRef), &'a TaskName>;
 
 /// What the server has said about an Application.
 #[derive(Default)]
@@ -82,13 +87,14 @@ pub(super) async fn run(client: &Client, mut rounds: Rounds<'_>, ui: &mut Ui) ->
         }
     }
 
+    let owners = find_owners(&trials);
     let mut rows = list_without_tasks(&rounds.applications);
     rows.extend(
         rounds
             .applications
             .subjects
             .values()
-            .map(|subject| judge_trial(subject, &trials)),
+            .map(|subject| judge_trial(subject, &trials, &owners)),
     );
     rows.sort_by(|a, b| a.name.cmp(&b.name));
     print_rows(&rows, ui)
@@ -189,11 +195,19 @@ impl Trial {
     }
 }
 
+fn find_owners(trials: &Trials) -> Owners<'_> {
+    let mut owners = Owners::new();
+    for (name, trial) in trials {
+        let Ok(trial) = trial else { continue };
+        for object in &trial.objects {
+            owners.entry((&trial.target, object)).or_insert(name);
+        }
+    }
+    owners
+}
+
 /// A kind that the cluster lacks is no obstacle if another Application defines it.
-fn judge_trial(
-    subject: &Subject,
-    trials: &BTreeMap<TaskName, Result<Trial, Failure>>,
-) -> ApplicationReport {
+fn judge_trial(subject: &Subject, trials: &Trials, owners: &Owners<'_>) -> ApplicationReport {
     let trial = match &trials[&subject.name] {
         Ok(trial) => trial,
         Err(failure) => {
@@ -204,14 +218,9 @@ fn judge_trial(
         }
     };
 
-    for (name, other) in trials.range(..&subject.name) {
-        if let Ok(other) = other
-            && other.target == trial.target
-            && let Some(object) = trial
-                .objects
-                .iter()
-                .find(|object| other.objects.contains(object))
-        {
+    for object in &trial.objects {
+        let name = owners[&(&trial.target, object)];
+        if *name != subject.name {
             let reason = format!("{name} also has {object}, which only one task can have");
             return describe_subject(subject, ApplicationState::Refused, &reason);
         }

@@ -10,6 +10,7 @@ use super::{
     inputs::{provide_rendered_folder, require_path, watch_plain_files},
     render::prepare_input,
     snapshot::Head,
+    trust::Trust,
 };
 use crate::{
     argo::{FileFilter, read_plain_files},
@@ -45,7 +46,8 @@ impl Folder {
         folder: &str,
         options: &FollowOptions,
     ) -> Result<Self, Failure> {
-        let mut checkout = Checkout::new(head.read_snapshot().await?)?;
+        let mut checkout =
+            Checkout::new(head.read_snapshot().await?, Trust::from_options(options))?;
         let mut folder = require_path(&mut checkout, Path::new(folder)).await?;
         if let Some(parent) = find_rendered_folder(&folder) {
             folder = parent.to_owned();
@@ -81,8 +83,7 @@ impl Folder {
             return self.read_files(checkout, folder, options.recursive).await;
         }
 
-        let inputs =
-            provide_rendered_folder(checkout, folder, is_overlay, &options.allow_repo).await?;
+        let inputs = provide_rendered_folder(checkout, folder, is_overlay).await?;
         let sources = prepare_input(&inputs, None)
             .await?
             .read_for_check(false)

@@ -427,11 +427,19 @@ impl HeadFollower {
 
         if self.subject.is_manual && !commit.is_approved {
             let definition = self.subject.hash_for_approval(&commit.versions);
-            let id = task_model::api::format_release_id(
+            let command = task_model::api::format_approval(
+                self.subject.name.as_str(),
                 &fingerprint.head,
                 self.subject.has_moving_source().then_some(&definition),
             );
-            return Box::pin(describe_pending(&self.client, task, &upload, &id, change)).await;
+            return Box::pin(describe_pending(
+                &self.client,
+                task,
+                &upload,
+                &command,
+                change,
+            ))
+            .await;
         }
 
         let taker = Box::pin(self.complete_upload(&mut upload, task, commit, fingerprint)).await?;

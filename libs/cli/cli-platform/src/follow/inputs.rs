@@ -64,8 +64,6 @@ pub(super) struct Inputs {
 struct InputFinder<'a> {
     checkout: &'a mut Checkout,
     kind: InputKind,
-    /// Patterns of `--allow-repo`.
-    allowed: &'a [String],
     /// Charts and overlays whose files are in the checkout.
     visited: BTreeSet<PathBuf>,
     charts: Vec<PathBuf>,
@@ -87,7 +85,7 @@ pub(super) async fn provide_inputs(
     }
 
     let mut options = provide_values(checkout, subject).await?;
-    let mut finder = InputFinder::new(checkout, &subject.allowed);
+    let mut finder = InputFinder::new(checkout);
     if finder.checkout.is_folder(&path) {
         finder
             .add_folder(&path, subject, source, &mut options)
@@ -121,9 +119,8 @@ pub(super) async fn provide_rendered_folder(
     checkout: &mut Checkout,
     folder: &Path,
     is_overlay: bool,
-    allowed: &[String],
 ) -> Result<Inputs, Failure> {
-    let mut finder = InputFinder::new(checkout, allowed);
+    let mut finder = InputFinder::new(checkout);
     if is_overlay {
         finder.kind = InputKind::Overlay;
         finder.add_overlay(folder).await?;
@@ -172,9 +169,8 @@ pub(super) fn watch_plain_files(
 }
 
 impl<'a> InputFinder<'a> {
-    fn new(checkout: &'a mut Checkout, allowed: &'a [String]) -> Self {
+    fn new(checkout: &'a mut Checkout) -> Self {
         Self {
-            allowed,
             checkout,
             kind: InputKind::AsForApply,
             visited: BTreeSet::new(),
@@ -401,6 +397,13 @@ impl<'a> InputFinder<'a> {
                 Box::pin(self.add_chart(&resolved)).await?;
             }
         }
+
+        let trust = &self.checkout.trust;
+        if !trust.covers_all() {
+            for address in dependencies::list_download_addresses(&place).await? {
+                trust.require(&address, format_args!("the chart in {}", place.display()))?;
+            }
+        }
         self.charts.push(place);
         Ok(())
     }
@@ -424,6 +427,10 @@ impl<'a> InputFinder<'a> {
         }
         for plugin in std::mem::take(&mut references.plugins) {
             self.add_plugin(folder, &plugin, &mut references).await?;
+        }
+
+        for address in &references.chart_repositories {
+            self.require_trust(folder, address)?;
         }
 
         let mut files = vec![];
@@ -479,23 +486,32 @@ impl<'a> InputFinder<'a> {
         Ok(())
     }
 
+    fn require_trust(&self, overlay: &Path, address: &str) -> CommandResult {
+        let place = self.checkout.locate(overlay);
+        self.checkout
+            .trust
+            .require(address, format_args!("the overlay in {}", place.display()))
+    }
+
     /// Returns the path that an entry of a kustomization means; `None` for an address or inline YAML.
     async fn resolve_entry(
         &mut self,
         folder: &Path,
         entry: &str,
     ) -> Result<Option<PathBuf>, Failure> {
-        let is_inline = entry.contains('\n');
-        if !is_inline
-            && entry.to_lowercase().contains("file://")
-            && !argo::is_allowed(self.allowed, entry)
-        {
-            let overlay = self.checkout.locate(folder);
-            return Err(Failure::failed(format!(
-                "the overlay in {} names a file:// address, which leads out of the repository",
-                overlay.display()
-            )));
+        if let Some(address) = kustomization::find_address(entry) {
+            if address.to_lowercase().starts_with("file://")
+                && !self.checkout.trust.has_pattern_for(&address)
+            {
+                return Err(Failure::failed(format!(
+                    "the overlay in {} names a file:// address, which leads out of the repository",
+                    self.checkout.locate(folder).display()
+                )));
+            }
+            self.require_trust(folder, &address)?;
         }
+
+        let is_inline = entry.contains('\n');
         if entry.is_empty()
             || ((is_inline || entry.contains("://"))
                 && !entry.contains("..")

@@ -9,9 +9,11 @@ use tokio::sync::OnceCell;
 
 use super::{
     address::Address, branches::Branches, repository::Repository, snapshot::Head, subject::Subject,
+    trust::Trust,
 };
 use crate::{
     argo::{GitRevision, Origin},
+    options::FollowOptions,
     rendering::repository::{ChartIndex, ChartReference, PulledChart},
 };
 
@@ -28,6 +30,7 @@ pub(super) struct Remotes {
     followed: Arc<Branches>,
     /// Branch or tag of the command.
     branch: Option<String>,
+    pub trust: Trust,
     earlier: Mutex<Downloads>,
     downloads: Mutex<Downloads>,
     branches: Memo<String, Branches>,
@@ -50,6 +53,8 @@ pub(super) struct Versions {
     pub head: Arc<Head>,
     /// One for each source.
     pub sources: Vec<SourceVersion>,
+    /// The further repositories that their files may name.
+    pub trust: Trust,
 }
 
 #[derive(Clone)]
@@ -64,12 +69,13 @@ impl Remotes {
     /// `earlier` are the downloads of the last round.
     pub(super) fn new(
         followed: Arc<Branches>,
-        branch: Option<&str>,
+        options: &FollowOptions,
         earlier: Downloads,
     ) -> Arc<Self> {
         Arc::new(Self {
             followed,
-            branch: branch.map(str::to_owned),
+            branch: options.find_branch().map(str::to_owned),
+            trust: Trust::from_options(options),
             earlier: Mutex::new(earlier),
             downloads: Mutex::default(),
             branches: Memo::new(),
@@ -134,6 +140,7 @@ impl Remotes {
         let mut versions = Versions {
             head: self.find_main_head(subject).await?,
             sources: vec![],
+            trust: self.trust.clone(),
         };
 
         for source in &subject.sources {

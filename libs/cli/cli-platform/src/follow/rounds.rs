@@ -379,7 +379,7 @@ impl<'a> Rounds<'a> {
             });
         let remotes = self
             .remotes
-            .insert(Remotes::new(branches, self.options.find_branch(), earlier))
+            .insert(Remotes::new(branches, self.options, earlier))
             .clone();
         let Some(folder) = self.options.apps.as_deref() else {
             return Ok(remotes);

@@ -19,7 +19,10 @@ use task_model::{Provenance, provenance::shorten_text};
 use tempfile::TempDir;
 use tokio::sync::OnceCell;
 
-use super::repository::{Reference, Repository};
+use super::{
+    address::Address,
+    repository::{Reference, Repository},
+};
 use crate::program::{create_private_folder, describe_file_error};
 
 /// Pointers of Git LFS are smaller.
@@ -260,12 +263,8 @@ impl Snapshot {
             .map(PathBuf::from)
     }
 
-    /// Downloads the submodule at a path.
-    pub(super) async fn read_submodule(
-        &self,
-        path: &Path,
-        commit: &str,
-    ) -> Result<Arc<Self>, Failure> {
+    /// Returns the address of the submodule at a path.
+    pub(super) async fn find_submodule(&self, path: &Path) -> Result<Address, Failure> {
         let blob = format!("--blob={}:.gitmodules", self.commit);
         let listed = self
             .repository
@@ -288,9 +287,14 @@ impl Snapshot {
                 path.display()
             ))
         })?;
+        Ok(self.repository.address.resolve(address))
+    }
 
-        let submodule =
-            Repository::fetch_submodule(self.repository.address.resolve(address), commit).await?;
+    pub(super) async fn read_submodule(
+        address: Address,
+        commit: &str,
+    ) -> Result<Arc<Self>, Failure> {
+        let submodule = Repository::fetch_submodule(address, commit).await?;
         Self::read(&submodule, commit).await
     }
 

@@ -12,6 +12,7 @@ use super::{
     checkout::Checkout,
     inputs::{InputKind, Inputs, provide_inputs, provide_values},
     remotes::{SourceVersion, Versions},
+    snapshot::Head,
     subject::Subject,
 };
 use crate::{
@@ -35,8 +36,10 @@ impl SourceFiles {
     /// # Errors
     /// If a repository does not answer.
     pub(super) async fn new(versions: &Versions) -> Result<Self, Failure> {
+        let check_out =
+            async |head: &Head| Checkout::new(head.read_snapshot().await?, versions.trust.clone());
         let mut files = Self {
-            main: Checkout::new(versions.head.read_snapshot().await?)?,
+            main: check_out(&versions.head).await?,
             others: BTreeMap::new(),
             charts: vec![],
         };
@@ -44,16 +47,12 @@ impl SourceFiles {
         for (index, version) in versions.sources.iter().enumerate() {
             match version {
                 SourceVersion::Main if index == 0 => {}
-                SourceVersion::Main => drop(
-                    files
-                        .others
-                        .insert(index, Checkout::new(versions.head.read_snapshot().await?)?),
-                ),
-                SourceVersion::Git(head) => drop(
-                    files
-                        .others
-                        .insert(index, Checkout::new(head.read_snapshot().await?)?),
-                ),
+                SourceVersion::Main => {
+                    files.others.insert(index, check_out(&versions.head).await?);
+                }
+                SourceVersion::Git(head) => {
+                    files.others.insert(index, check_out(head).await?);
+                }
                 SourceVersion::Chart(chart) => files.charts.push(chart.clone()),
             }
         }

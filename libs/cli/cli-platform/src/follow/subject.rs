@@ -27,8 +27,6 @@ pub(super) struct Subject {
     pub adopts: bool,
     pub chart: ChartOptions,
     pub options: RevisionOptions,
-    /// Patterns of `--allow-repo`.
-    pub allowed: Vec<String>,
     /// Name of the Application; `None` without one.
     pub application: Option<String>,
     /// Pathspecs of the files that define the Application.
@@ -59,7 +57,6 @@ impl Subject {
             adopts: false,
             chart: ChartOptions::default(),
             options: RevisionOptions::default(),
-            allowed: vec![],
             application: None,
             definition: vec![],
             managed_namespace: None,
@@ -83,7 +80,6 @@ impl Subject {
             adopts: command.adopt.contains(&self.name),
             chart: command.chart.clone(),
             options,
-            allowed: command.allow_repo.clone(),
             ..self
         }
     }

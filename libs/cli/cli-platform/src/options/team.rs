@@ -45,7 +45,7 @@ pub struct FollowOptions {
     /// Let the Application of this name continue an existing task from another source; may be repeated.
     #[arg(long, value_name = "NAME", requires = "apps", conflicts_with = "name")]
     pub adopt: Vec<TaskName>,
-    /// Let Applications use this Git repository, chart repository or registry; may be repeated.
+    /// Let Applications and their files use this Git repository, chart repository or registry; may be repeated.
     ///
     /// A pattern covers everything below it, and `*` stands for any text: `https://github.com/acme`, `*.github.io`. Only
     /// a pattern that begins with / or file:// covers folders of this computer.

@@ -35,6 +35,12 @@ impl Dependency {
         self.repository.strip_prefix("file://")
     }
 
+    fn is_among(&self, subcharts: &[PathBuf]) -> bool {
+        subcharts
+            .iter()
+            .any(|subchart| self.is_provided_by(subchart))
+    }
+
     /// Returns true for an archive or a folder in `charts` that has this dependency.
     fn is_provided_by(&self, subchart: &Path) -> bool {
         if subchart.is_dir() {
@@ -93,16 +99,51 @@ pub fn list_subcharts(folder: &Path) -> Vec<PathBuf> {
     subcharts
 }
 
-/// Downloads the dependencies that a chart lacks, in the versions of its lock file. Its own subcharts stay as they are.
-pub async fn build_dependencies(folder: &Path) -> CommandResult {
+/// Returns the dependencies that Helm gets for a chart: all if one is missing, or else none.
+fn list_needed(folder: &Path) -> Result<Vec<Dependency>, Failure> {
     let own = list_subcharts(folder);
     let mut dependencies = read_dependencies(folder)?;
     dependencies.retain(|dependency| !dependency.repository.is_empty());
-    let is_missing = |dependency: &Dependency| {
-        !own.iter()
-            .any(|subchart| dependency.is_provided_by(subchart))
-    };
-    if !dependencies.iter().any(is_missing) {
+
+    if dependencies
+        .iter()
+        .all(|dependency| dependency.is_among(&own))
+    {
+        dependencies.clear();
+    }
+    Ok(dependencies)
+}
+
+/// Returns the repositories and registries that [`build_dependencies`] would ask, also for a name such as `@stable`.
+pub async fn list_download_addresses(folder: &Path) -> Result<Vec<String>, Failure> {
+    let dependencies = list_needed(folder)?;
+    if dependencies.is_empty() {
+        return Ok(vec![]);
+    }
+
+    let mut addresses = list_addresses(&dependencies);
+    let config = list_repositories(&addresses).await?;
+    addresses.retain(|address| address.starts_with("oci://"));
+    addresses.extend(
+        find_items(&config, "repositories")
+            .iter()
+            .filter_map(|entry| entry["url"].as_str()),
+    );
+    Ok(addresses.into_iter().map(str::to_owned).collect())
+}
+
+fn list_addresses(dependencies: &[Dependency]) -> Vec<&str> {
+    dependencies
+        .iter()
+        .map(|dependency| dependency.repository.as_str())
+        .collect()
+}
+
+/// Downloads the dependencies that a chart lacks, in the versions of its lock file. Its own subcharts stay as they are.
+pub async fn build_dependencies(folder: &Path) -> CommandResult {
+    let own = list_subcharts(folder);
+    let dependencies = list_needed(folder)?;
+    if dependencies.is_empty() {
         return Ok(());
     }
 
@@ -117,18 +158,8 @@ pub async fn build_dependencies(folder: &Path) -> CommandResult {
 
     let settings = create_private_folder()?;
     let config = settings.path().join("repositories.yaml");
-    write_temporary_file(
-        &config,
-        list_repositories(
-            &dependencies
-                .iter()
-                .map(|dependency| dependency.repository.as_str())
-                .collect::<Vec<_>>(),
-        )
-        .await?
-        .to_string()
-        .as_bytes(),
-    )?;
+    let repositories = list_repositories(&list_addresses(&dependencies)).await?;
+    write_temporary_file(&config, repositories.to_string().as_bytes())?;
     let mut helm = prepare_without_cluster("helm");
     helm.args(["dependency", "build", "--repository-config"])
         .arg(&config);
@@ -148,7 +179,7 @@ pub async fn build_dependencies(folder: &Path) -> CommandResult {
     {
         if dependencies
             .iter()
-            .any(|dependency| dependency.is_provided_by(added) && !is_missing(dependency))
+            .any(|dependency| dependency.is_provided_by(added) && dependency.is_among(&own))
         {
             fs::remove_file(added).map_err(describe_file_error)?;
         }

@@ -42,6 +42,8 @@ const PART_FIELDS: [&str; 9] = [
 ];
 /// Fields with the configurations of plugins, or with their paths.
 const PLUGIN_FIELDS: [&str; 3] = ["generators", "transformers", "validators"];
+/// Beginnings of the addresses that kustomize downloads, besides the short forms for GitHub and SSH.
+const SCHEMES: [&str; 4] = ["https://", "http://", "ssh://", "file://"];
 
 /// Entries of a kustomization, relative to its folder. Each may also be an address, or inline YAML.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -52,6 +54,8 @@ pub struct References {
     pub plugins: Vec<String>,
     /// Folders in which kustomize looks for charts before it downloads them.
     pub charts: Vec<String>,
+    /// Addresses from which it downloads them.
+    pub chart_repositories: Vec<String>,
 }
 
 impl References {
@@ -98,6 +102,15 @@ impl References {
             charts.push(document);
         }
         for chart in charts {
+            let repositories =
+                [find_texts(chart, "repo"), find_texts(chart, "chartRepoUrl")].concat();
+            self.chart_repositories.extend(
+                repositories
+                    .into_iter()
+                    .filter(|address| !address.is_empty())
+                    .map(str::to_owned),
+            );
+
             for name in [find_texts(chart, "name"), find_texts(chart, "chartName")].concat() {
                 let versions = [
                     find_texts(chart, "version"),
@@ -118,6 +131,38 @@ impl References {
             }
         }
     }
+}
+
+/// Returns the address from which kustomize may download an entry, as Git would write it; `None` for a path.
+pub fn find_address(entry: &str) -> Option<String> {
+    let entry = strip_start(entry, "git::").unwrap_or(entry);
+    let entry = entry.split('?').next()?.replace(".git/", "/");
+    if SCHEMES
+        .iter()
+        .any(|scheme| strip_start(&entry, scheme).is_some())
+    {
+        return Some(entry);
+    }
+
+    let is_name = |user: &str| user.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+    let (user, place) = match entry.split_once('@') {
+        Some((user, place)) if is_name(user) => (user, place),
+        _ => ("", entry.as_str()),
+    };
+    let (host, path) = place.split_once([':', '/'])?;
+    let is_github = host.eq_ignore_ascii_case("github.com");
+
+    if user.is_empty() {
+        is_github.then(|| format!("https://{host}/{path}"))
+    } else {
+        (is_github || place[host.len()..].starts_with(':')).then(|| format!("{user}@{host}:{path}"))
+    }
+}
+
+/// Like `strip_prefix`, but ignores the case.
+fn strip_start<'a>(text: &'a str, start: &str) -> Option<&'a str> {
+    let (own, rest) = text.split_at_checked(start.len())?;
+    own.eq_ignore_ascii_case(start).then_some(rest)
 }
 
 pub(super) fn find_main_file(folder: &Path) -> Option<PathBuf> {

@@ -84,7 +84,7 @@ async fn the_endpoint_for_helm_refuses_a_caller_without_its_key_and_every_write(
 
     let cluster = ClusterView::new(client, "shop", &RevisionOptions::default(), "default", &[]);
     let mut helm = Command::new("helm");
-    cluster.connect(&mut helm).await.unwrap();
+    cluster.connect(&mut helm, true).await.unwrap();
     let (_, kubeconfig) = helm
         .as_std()
         .get_envs()
@@ -118,4 +118,34 @@ async fn the_endpoint_for_helm_refuses_a_caller_without_its_key_and_every_write(
         assert_eq!(ask("GET", &prefix).await, (403, false), "{prefix}");
     }
     assert_eq!(ask("DELETE", &format!("/{key}")).await, (405, false));
+}
+
+#[test]
+fn each_spelling_of_a_remote_base_has_an_address() {
+    for (entry, expected) in [
+        (
+            "https://git.example/a/b.git/c?ref=v1",
+            Some("https://git.example/a/b/c"),
+        ),
+        (
+            "GIT::SSH://git@git.example/a/b",
+            Some("SSH://git@git.example/a/b"),
+        ),
+        ("file:///srv/a?ref=main&x=\n", Some("file:///srv/a")),
+        ("github.com/a/b/c", Some("https://github.com/a/b/c")),
+        ("GitHub.com:a/b", Some("https://GitHub.com/a/b")),
+        ("git@github.com/a/b", Some("git@github.com:a/b")),
+        ("deploy@git.example:a/b", Some("deploy@git.example:a/b")),
+        ("../base", None),
+        ("logo@2x.png", None),
+        ("icons@2x/logo.png", None),
+        ("{link: 'https://shop.example'}", None),
+        ("owner: a@shop.example\nlink: https://shop.example", None),
+    ] {
+        assert_eq!(
+            kustomization::find_address(entry).as_deref(),
+            expected,
+            "{entry}"
+        );
+    }
 }

@@ -77,18 +77,20 @@ impl ApplicationReport {
 
     /// Returns the arguments of the command that releases it.
     pub fn format_approval(&self) -> String {
-        let id = format_release_id(
+        format_approval(
+            &self.name,
             &self.commit,
             self.has_moving_source.then_some(&self.definition),
-        );
-        format!("approve {} --commit {id}", self.name)
+        )
     }
 }
 
-/// Returns the id with which a commit is approved, optionally only with this [`ApplicationReport::definition`].
-pub fn format_release_id(commit: &str, definition: Option<&str>) -> String {
+/// Returns the arguments of the command that releases a commit, optionally only with this
+/// [`ApplicationReport::definition`].
+pub fn format_approval(name: &str, commit: &str, definition: Option<&str>) -> String {
     let parts = [Some(commit), definition].into_iter().flatten();
-    parts.map(shorten_commit).collect::<Vec<_>>().join("-")
+    let id = parts.map(shorten_commit).collect::<Vec<_>>().join("-");
+    format!("approve {name} --commit {id}")
 }
 
 /// All Applications of one `marea follow --apps`.
@@ -109,7 +111,9 @@ pub struct ApplicationsReport {
 pub struct CommitApproval {
     /// Full id of the commit.
     pub commit: String,
-    /// Hash of the Application that was shown with this commit; empty if no follower had reported the commit.
+    /// True if the follower had reported this commit.
+    pub was_shown: bool,
+    /// Hash of the Application that the follower had reported last.
     pub definition: String,
     /// Who has approved it: a person, the id of a token, or `local`.
     pub actor: String,

@@ -6,7 +6,7 @@ use super::{
     Team, assert_says,
     chart_repository::{ChartRepository, read_value},
     cluster_wide::{DEFINITION, write_widget},
-    commit_all, write_deployment, write_settings,
+    commit_all, run_git, write_deployment, write_settings,
 };
 use crate::program::ok;
 
@@ -355,7 +355,7 @@ fn a_chart_waits_for_the_kind_that_another_application_defines() {
     );
     team.write(
         "user/templates/widget.yaml",
-        &write_widget("name: 'v{{ .Capabilities.KubeVersion.Major }}'", ""),
+        &write_widget("name: 'v{{ .Capabilities.APIVersions.Has \"v1\" }}'", ""),
     );
     add_application(&team, "operator", json!([{"path": "operator"}]));
     team.write("operator/definition.yaml", DEFINITION);
@@ -366,7 +366,7 @@ fn a_chart_waits_for_the_kind_that_another_application_defines() {
         &["after operator"],
     );
     ok(team.run(FOLLOW));
-    assert_says(&ok(team.run("status a-user")), &["DONE", "Widget/v1"]);
+    assert_says(&ok(team.run("status a-user")), &["DONE", "Widget/vtrue"]);
 }
 
 #[test]
@@ -408,4 +408,113 @@ fn no_chart_reads_a_file_of_the_follower() {
             &["leads out of the repository"],
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn the_files_of_an_application_reach_only_allowed_repositories() {
+    let Some(mut team) = Team::cluster_wide() else {
+        return;
+    };
+    let settings = team.folder.path().join("gitconfig");
+    team.write("../gitconfig", "[protocol \"file\"]\nallow = always\n");
+    team.variables.push(("GIT_CONFIG_GLOBAL", settings));
+
+    let repository = ChartRepository::start(&team).await;
+    team.write("../shop/values.yaml", "size: small");
+    repository.publish_shop(&team, "1.0.0");
+    let url = &repository.url;
+
+    team.write("../www/base.yaml", &write_settings("base", "remote"));
+    team.write(
+        "base/kustomization.yaml",
+        &json!({"resources": [format!("{url}/base.yaml")]}).to_string(),
+    );
+
+    let chart = json!({"name": "shop", "repo": url, "version": "1.0.0", "releaseName": "inflated"});
+    team.write(
+        "inflated/kustomization.yaml",
+        &json!({"helmCharts": [chart]}).to_string(),
+    );
+
+    let dependency = json!({"name": "shop", "repository": url, "version": "1.0.0"});
+    let wrapper = json!({"apiVersion": "v2", "name": "wrapper", "version": "1.0.0", "dependencies": [dependency]});
+    team.write("wrapper/Chart.yaml", &wrapper.to_string());
+
+    team.write(
+        "../library/settings.yaml",
+        &write_settings("module", "private"),
+    );
+    commit_all(&team.locate("../library"), "First");
+    team.commit("First");
+    run_git(
+        &team.locate(""),
+        &[
+            "-c",
+            "protocol.file.allow=always",
+            "submodule",
+            "add",
+            "../library",
+            "module",
+        ],
+    );
+    let library = team.folder.path().join("library").display().to_string();
+
+    for name in ["base", "inflated", "wrapper", "module"] {
+        add_application(&team, name, json!([{"path": name}]));
+    }
+    team.commit("Second");
+
+    let refused = team.run("follow . --apps apps --dry-run").out;
+    let remedy = "needs another repository; if you trust it, add --allow-repo";
+    assert_says(
+        &refused,
+        &[
+            &format!("the overlay in base {remedy} {url}/base.yaml"),
+            &format!("the overlay in inflated {remedy} {url}"),
+            &format!("the chart in wrapper {remedy} {url}"),
+            &format!("the submodule module {remedy} {library}"),
+        ],
+    );
+    assert_eq!((team.run(FOLLOW).code, list_tasks(&team).as_str()), (1, ""));
+
+    ok(team.run(&format!(
+        "{FOLLOW} --allow-repo {url} --allow-repo {library}"
+    )));
+    assert_eq!(list_tasks(&team), "base inflated module wrapper");
+}
+
+#[test]
+fn an_early_approval_is_void_once_the_application_in_another_repository_changes() {
+    let team = Team::start(&[]);
+    let other = team.folder.path().join("other");
+    let commit = |value: &str| {
+        for folder in ["billing", "trial"] {
+            team.write(
+                &format!("../other/{folder}/settings.yaml"),
+                &write_settings("billing", &format!("{folder} {value}")),
+            );
+        }
+        commit_all(&other, value)
+    };
+    let point_at = |path: &str| {
+        let mut application =
+            build_application(&team, "billing", json!([{"repoURL": other, "path": path}]));
+        application["spec"]["syncPolicy"] = Value::Null;
+        team.write("apps/billing.yaml", &application.to_string());
+        team.commit(path);
+    };
+    let follow = format!("{FOLLOW} --allow-repo {}", other.display());
+
+    commit("first");
+    point_at("billing");
+    ok(team.run(&follow));
+    ok(team.run(&format!("approve billing --commit {}", commit("second"))));
+    ok(team.run(&follow));
+    assert_eq!(read_value(&team, "billing"), "billing second");
+
+    ok(team.run(&format!("approve billing --commit {}", commit("third"))));
+    point_at("trial");
+    assert_says(&ok(team.run(&follow)), &["is void"]);
+    assert_eq!(read_value(&team, "billing"), "billing second");
 }

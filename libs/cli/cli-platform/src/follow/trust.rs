@@ -1,0 +1,44 @@
+//! Decides which other repositories the files of a commit may make Git, Helm and kustomize read. Pure.
+
+use cli_base::{CommandResult, failure::Failure};
+
+use super::address::Address;
+use crate::{argo::is_allowed, options::FollowOptions};
+
+/// The other repositories that the follower reads, with its logins. The default has none.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Trust {
+    /// Patterns of `--allow-repo`.
+    patterns: Vec<String>,
+    /// True without `--apps`: the command names the task's files, and trusts the repositories that these name.
+    covers_all: bool,
+}
+
+impl Trust {
+    pub(super) fn from_options(options: &FollowOptions) -> Self {
+        Self {
+            patterns: options.allow_repo.clone(),
+            covers_all: options.apps.is_none(),
+        }
+    }
+
+    pub(super) fn covers_all(&self) -> bool {
+        self.covers_all
+    }
+
+    pub(super) fn has_pattern_for(&self, address: &str) -> bool {
+        is_allowed(&self.patterns, address)
+    }
+
+    /// Fails for an address that the follower may not read. `user` is the part of the commit that names it.
+    pub(super) fn require(&self, address: &str, user: impl std::fmt::Display) -> CommandResult {
+        if self.covers_all || self.has_pattern_for(address) {
+            return Ok(());
+        }
+
+        Err(Failure::failed(format!(
+            "{user} needs another repository; if you trust it, add --allow-repo {}",
+            Address(address.to_owned()).describe()
+        )))
+    }
+}

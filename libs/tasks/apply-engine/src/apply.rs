@@ -44,6 +44,7 @@ use crate::{
     succession::Succession,
     task_api::TaskApi,
     trial::add_foreign_keys,
+    watch::AppliedKinds,
 };
 
 /// Result of applying a revision.
@@ -76,7 +77,7 @@ pub(crate) struct Applier {
     pub rules: WriteRules,
     pub makes_namespaces: bool,
     pub queue: Option<Arc<str>>,
-    pub custom_writes: Arc<tokio::sync::Notify>,
+    pub applied_kinds: Arc<AppliedKinds>,
 }
 
 impl Applier {
@@ -127,12 +128,8 @@ impl Applier {
             .await;
         // After a failed write, too, because others may have succeeded.
         self.record_writes(&writes, &mut task_namespaces).await?;
-        if writes
-            .completed
-            .iter()
-            .any(|(desired, _)| desired.kind.is_custom)
-        {
-            self.custom_writes.notify_one();
+        for (desired, _) in &writes.completed {
+            self.applied_kinds.add_object(desired);
         }
         let held = result?;
         let Writes {

@@ -4,7 +4,6 @@ use std::{sync::Arc, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
 use kube::Client;
-use tokio::sync::Notify;
 
 use crate::{
     StableTime, WriteRules,
@@ -14,6 +13,7 @@ use crate::{
     session::Session,
     task::Task,
     task_api::{Clock, TaskApi},
+    watch::AppliedKinds,
 };
 
 /// Apply engine for a cluster. Cheap to clone.
@@ -27,8 +27,7 @@ pub struct Engine {
     pub(crate) queue: Option<Arc<str>>,
     /// Times of the pods that the watch has seen, if they are measured.
     pub(crate) pod_times: Option<PodTimes>,
-    /// Wakes the watch of all kinds when a session has written a custom object.
-    pub(crate) custom_writes: Arc<Notify>,
+    pub(crate) applied_kinds: Arc<AppliedKinds>,
 }
 
 impl Engine {
@@ -42,7 +41,7 @@ impl Engine {
             stable_time: StableTime::default(),
             queue: None,
             pod_times: None,
-            custom_writes: Arc::default(),
+            applied_kinds: Arc::default(),
         }
     }
 
@@ -131,7 +130,7 @@ impl Engine {
                 clock: self.clock.clone(),
             },
             finished_jobs: self.finished_jobs.clone(),
-            custom_writes: self.custom_writes.clone(),
+            applied_kinds: self.applied_kinds.clone(),
             makes_namespaces: self.makes_namespaces,
             jobs_version: 0,
             credentials: None,

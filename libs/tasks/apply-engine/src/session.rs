@@ -22,6 +22,7 @@ use crate::{
     OwnerLookup, PodReadiness, Pruned, RemainingCopies, StableTime, StepError, Trial, WriteRules,
     computations, deletion, job_ttl::finished_jobs::FinishedJobs, logs, lookup, other_objects,
     prune, references, stuck_pods, succession::Succession, task_api::TaskApi, trial,
+    watch::AppliedKinds,
 };
 
 /// Work on one task.
@@ -50,7 +51,7 @@ pub struct Session {
     pub(crate) succession: Arc<Succession>,
     pub(crate) live: Option<Arc<Rendered>>,
     pub(crate) finds_edits: bool,
-    pub(crate) custom_writes: Arc<tokio::sync::Notify>,
+    pub(crate) applied_kinds: Arc<AppliedKinds>,
 }
 
 impl Session {

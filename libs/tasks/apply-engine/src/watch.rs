@@ -3,12 +3,14 @@
 //! and the times of pods.
 
 mod all_kinds;
+mod applied_kinds;
 mod index;
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
+pub(crate) use applied_kinds::AppliedKinds;
 use back_off::Backoff;
 use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use index::HealthIndex;

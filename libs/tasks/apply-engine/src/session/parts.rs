@@ -96,7 +96,7 @@ impl Session {
             pods: self.pod_reader(),
             extra_objects: self.extra_object_check(),
             tiers: self.tier_writer(),
-            custom_writes: self.custom_writes.clone(),
+            applied_kinds: self.applied_kinds.clone(),
             owners: self.owner_check(),
             succession: self.succession.clone(),
             rules: self.rules.clone(),

@@ -64,7 +64,7 @@ impl Engine {
         waits: bool,
     ) -> Result<Vec<&'static AllowedKind>, StepError> {
         if waits
-            && tokio::time::timeout(DISCOVERY_PAUSE, self.custom_writes.notified())
+            && tokio::time::timeout(DISCOVERY_PAUSE, self.applied_kinds.wait_for_new_kind())
                 .await
                 .is_ok()
         {

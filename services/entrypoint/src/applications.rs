@@ -173,6 +173,13 @@ pub async fn approve_commit(
         return Err(HttpError::conflict("other-commit", detail));
     }
 
+    if report.definition.is_empty() {
+        let detail = format!(
+            "the follower cannot read the Application at present; see `marea status {name}`"
+        );
+        return Err(HttpError::conflict("other-commit", detail));
+    }
+
     let approval = CommitApproval {
         commit: if was_shown { &report.commit } else { commit }.to_owned(),
         was_shown,

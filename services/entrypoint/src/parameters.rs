@@ -370,13 +370,15 @@ pub fn parse_options(
     if let Some(name) = target {
         if !targets.iter().any(|known| known == name) {
             let known = if targets.is_empty() {
-                "there is only the default cluster; omit the parameter".to_owned()
+                "there is only the default cluster".to_owned()
             } else {
                 format!("expected one of: {}", targets.join(", "))
             };
             return Err(HttpError::invalid_parameter(
                 "target",
-                format!("unknown cluster; {known}"),
+                format!(
+                    "unknown cluster `{name}`; {known}; for an Application, choose one with --destination NAME=TARGET"
+                ),
             ));
         }
         name.clone_into(&mut options.target);

@@ -55,6 +55,11 @@ impl<'a> Place<'a> {
 
 /// Returns true if one of the patterns of `--allow-repo` covers an address.
 pub fn is_allowed(patterns: &[String], address: &str) -> bool {
+    // The only way to allow an address that has no certain meaning.
+    if !address.is_empty() && patterns.iter().any(|pattern| pattern == address) {
+        return true;
+    }
+
     // Git takes a text without a scheme or a user for a folder.
     let start = address.split('/').next().unwrap_or_default();
     let is_ssh = start

@@ -377,6 +377,13 @@ fn a_pattern_covers_only_its_own_hosts_and_paths() {
             "https://other.test/a.example/shop",
             false,
         ),
+        ("*", "https://git.example/my%20shop", false),
+        (
+            "https://git.example/my%20shop",
+            "https://git.example/my%20shop",
+            true,
+        ),
+        ("work:team/shop.git", "work:team/shop.git", true),
         ("*", "file:///home/shop", false),
         ("*", "/home/shop", false),
         ("*", "shop/a@b:c", false),

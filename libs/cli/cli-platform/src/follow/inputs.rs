@@ -477,6 +477,12 @@ impl<'a> InputFinder<'a> {
                     .for_each(|document| references.add_document(document));
             }
             _ if inline.iter().any(serde_json::Value::is_object) => {}
+            Some(inner) if self.checkout.is_folder(&inner) && !self.checkout.trust.covers_all() => {
+                for file in self.list_plugin_files(&inner).await? {
+                    Box::pin(self.add_plugin(folder, &format!("{entry}/{file}"), references))
+                        .await?;
+                }
+            }
             // Another overlay builds the configuration, so nobody knows its paths before. kustomize has to limit them.
             _ => {
                 self.access = FileAccess::OwnFolder;
@@ -484,6 +490,23 @@ impl<'a> InputFinder<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the files of an overlay with configurations of plugins. Fails unless it only lists them, because the
+    /// addresses in a configuration that it changes or downloads cannot be checked.
+    async fn list_plugin_files(&mut self, folder: &Path) -> Result<Vec<String>, Failure> {
+        self.checkout.include(&[folder.to_owned()]).await?;
+        let place = self.checkout.locate(folder);
+        let is_file = |name: &String| self.checkout.is_file(&remove_parents(&folder.join(name)));
+
+        match kustomization::list_plain_resources(&place) {
+            Some(files) if files.iter().all(is_file) => Ok(files),
+            _ => Err(Failure::failed(format!(
+                "the overlay in {} builds generators or transformers, whose addresses Marea cannot check; let it have \
+                 nothing but `resources` with files",
+                place.display()
+            ))),
+        }
     }
 
     fn require_trust(&self, overlay: &Path, address: &str) -> CommandResult {

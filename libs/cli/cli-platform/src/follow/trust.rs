@@ -5,8 +5,8 @@ use cli_base::{CommandResult, failure::Failure};
 use super::address::Address;
 use crate::{argo::is_allowed, options::FollowOptions};
 
-/// The other repositories that the follower reads, with its logins. The default has none.
-#[derive(Debug, Clone, Default, PartialEq)]
+/// The other repositories that the follower reads, with its logins.
+#[derive(Clone)]
 pub(super) struct Trust {
     /// Patterns of `--allow-repo`.
     patterns: Vec<String>,

@@ -159,6 +159,17 @@ pub fn find_address(entry: &str) -> Option<String> {
     }
 }
 
+/// Returns the `resources` of an overlay; `None` if it has any other instruction.
+pub fn list_plain_resources(folder: &Path) -> Option<Vec<String>> {
+    let content = read_main_file(&find_main_file(folder)?);
+    let mut fields = content.as_object()?.keys();
+    let resources = find_texts(&content, "resources").into_iter();
+
+    fields
+        .all(|field| ["apiVersion", "kind", "metadata", "resources"].contains(&field.as_str()))
+        .then(|| resources.map(str::to_owned).collect())
+}
+
 /// Like `strip_prefix`, but ignores the case.
 fn strip_start<'a>(text: &'a str, start: &str) -> Option<&'a str> {
     let (own, rest) = text.split_at_checked(start.len())?;

@@ -437,6 +437,17 @@ async fn the_files_of_an_application_reach_only_allowed_repositories() {
         &json!({"helmCharts": [chart]}).to_string(),
     );
 
+    let generator = json!({
+        "apiVersion": "builtin", "kind": "HelmChartInflationGenerator", "metadata": {"name": "shop"},
+        "name": "shop", "repo": url, "version": "1.0.0", "releaseName": "generated",
+    });
+    team.write("generated/kustomization.yaml", "generators: [parts]");
+    team.write(
+        "generated/parts/kustomization.yaml",
+        "resources: [chart.yaml]",
+    );
+    team.write("generated/parts/chart.yaml", &generator.to_string());
+
     let dependency = json!({"name": "shop", "repository": url, "version": "1.0.0"});
     let wrapper = json!({"apiVersion": "v2", "name": "wrapper", "version": "1.0.0", "dependencies": [dependency]});
     team.write("wrapper/Chart.yaml", &wrapper.to_string());
@@ -460,7 +471,7 @@ async fn the_files_of_an_application_reach_only_allowed_repositories() {
     );
     let library = team.folder.path().join("library").display().to_string();
 
-    for name in ["base", "inflated", "wrapper", "module"] {
+    for name in ["base", "inflated", "generated", "wrapper", "module"] {
         add_application(&team, name, json!([{"path": name}]));
     }
     team.commit("Second");
@@ -472,16 +483,55 @@ async fn the_files_of_an_application_reach_only_allowed_repositories() {
         &[
             &format!("the overlay in base {remedy} {url}/base.yaml"),
             &format!("the overlay in inflated {remedy} {url}"),
+            &format!("the overlay in generated {remedy} {url}"),
             &format!("the chart in wrapper {remedy} {url}"),
             &format!("the submodule module {remedy} {library}"),
         ],
     );
     assert_eq!((team.run(FOLLOW).code, list_tasks(&team).as_str()), (1, ""));
 
+    let follow = format!("{FOLLOW} --allow-repo {url} --allow-repo {library}");
+    ok(team.run(&follow));
+    assert_eq!(list_tasks(&team), "base generated inflated module wrapper");
+
+    team.write(
+        "generated/parts/kustomization.yaml",
+        "{resources: [chart.yaml], patches: []}",
+    );
+    team.commit("Third");
+    assert_says(
+        &team.run(&follow).err,
+        &["whose addresses Marea cannot check"],
+    );
+}
+
+#[test]
+fn a_destination_needs_a_target() {
+    let team = Team::start(&[]);
+    team.write("shop/settings.yaml", &write_settings("shop", "first"));
+    for (name, field, cluster) in [
+        ("east", "name", "east"),
+        ("west", "server", "https://west.example:443"),
+    ] {
+        let mut application = build_application(&team, name, json!([{"path": "shop"}]));
+        application["spec"]["destination"] = json!({field: cluster, "namespace": name});
+        team.write(&format!("apps/{name}.yaml"), &application.to_string());
+    }
+    team.commit("First");
+
+    assert_says(
+        &team.run("follow . --apps apps --dry-run").out,
+        &[
+            "unknown cluster `east`",
+            "--destination https://west.example=TARGET",
+            "can carry 0 of 2",
+        ],
+    );
+
     ok(team.run(&format!(
-        "{FOLLOW} --allow-repo {url} --allow-repo {library}"
+        "{FOLLOW} --destination east=default --destination https://west.example=default"
     )));
-    assert_eq!(list_tasks(&team), "base inflated module wrapper");
+    assert_eq!(list_tasks(&team), "east west");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::{fs, path::PathBuf};
 
 use axum::http::{HeaderMap, StatusCode, Uri, header::AUTHORIZATION};
 use sha2::{Digest, Sha256};
+use testkit::Registry;
 use tokio::{net::TcpListener, task::JoinSet};
 
 use super::{Team, assert_says, write_settings};
@@ -168,4 +169,39 @@ async fn a_private_repository_gets_the_login_of_helm() {
     ));
     ok(team.run(&format!("apply --chart shop --repo {url} --wait")));
     ok(team.run("apply --chart own/shop --wait"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn a_chart_comes_from_a_registry_with_the_login_of_helm() {
+    let Some(team) = Team::cluster_wide() else {
+        return;
+    };
+    let repository = ChartRepository::start(&team).await;
+    let registry = Registry::start().await;
+    let (host, (user, password)) = (&registry.host, Registry::LOGIN);
+
+    ok(team.run_tool(
+        "helm",
+        &format!("registry login {host} --plain-http --username {user} --password {password}"),
+    ));
+    for version in ["1.0.0", "1.1.0", "2.0.0"] {
+        repository.publish_shop(&team, version);
+        ok(team.run_tool(
+            "helm",
+            &format!("push ../www/shop-{version}.tgz oci://{host}/charts --plain-http"),
+        ));
+    }
+
+    let apply = format!("apply --chart oci://{host}/charts/shop --wait --chart-version");
+    ok(team.run(&format!("{apply} 1.*")));
+    assert_eq!(read_value(&team, "shop"), "1.1.0 ");
+    assert_says(&ok(team.run("history shop")), &["shop 1.1.0 sha256:", host]);
+
+    ok(team.run_tool("helm", &format!("registry logout {host}")));
+    assert_says(
+        &team.run(&format!("{apply} 2.*")).err,
+        &["cannot get the chart shop"],
+    );
+    assert_eq!(read_value(&team, "shop"), "1.1.0 ");
 }

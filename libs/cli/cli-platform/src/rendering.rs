@@ -13,6 +13,7 @@ mod lookups;
 mod objects;
 mod overlay;
 pub mod repository;
+pub mod schemas;
 mod secret_copies;
 mod source;
 #[cfg(test)]

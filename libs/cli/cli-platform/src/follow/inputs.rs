@@ -16,7 +16,7 @@ use crate::{
     rendering::{
         FileAccess, chart, dependencies, find_rendered_folder,
         kustomization::{self, References},
-        parse_documents,
+        parse_documents, schemas,
         usage::ChartUsage,
     },
     sources::{EXTENSIONS, has_known_name, read_documents},
@@ -25,7 +25,7 @@ use crate::{
 /// Parts of a chart that Helm reads, besides the lists of dependencies. Other files count only through `.Files`.
 const CHART_PARTS: [&str; 6] = [
     "values.yaml",
-    "values.schema.json",
+    schemas::FILE_NAME,
     ".helmignore",
     "templates",
     "charts",
@@ -92,6 +92,10 @@ pub(super) async fn provide_inputs(
             .await?;
     } else {
         finder.checkout.include(std::slice::from_ref(&path)).await?;
+        let place = finder.checkout.locate(&path);
+        if chart::is_chart(&place) {
+            finder.checkout.trust.require_for_chart(&place).await?;
+        }
     }
 
     Ok(Inputs {
@@ -398,12 +402,7 @@ impl<'a> InputFinder<'a> {
             }
         }
 
-        let trust = &self.checkout.trust;
-        if !trust.covers_all() {
-            for address in dependencies::list_download_addresses(&place).await? {
-                trust.require(&address, format_args!("the chart in {}", place.display()))?;
-            }
-        }
+        self.checkout.trust.require_for_chart(&place).await?;
         self.charts.push(place);
         Ok(())
     }

@@ -1,9 +1,15 @@
-//! Decides which other repositories the files of a commit may make Git, Helm and kustomize read. Pure.
+//! Decides which other repositories the files of a commit may make Git, Helm and kustomize read.
+
+use std::path::Path;
 
 use cli_base::{CommandResult, failure::Failure};
 
 use super::address::Address;
-use crate::{argo::is_allowed, options::FollowOptions};
+use crate::{
+    argo::is_allowed,
+    options::FollowOptions,
+    rendering::{dependencies, schemas},
+};
 
 /// The other repositories that the follower reads, with its logins.
 #[derive(Clone)]
@@ -40,5 +46,30 @@ impl Trust {
             "{user} needs another repository; if you trust it, add --allow-repo {}",
             Address(address.to_owned()).describe()
         )))
+    }
+
+    /// Does the same for the missing dependencies of a chart, and for the addresses in its values schemas.
+    pub(super) async fn require_for_chart(&self, chart: &Path) -> CommandResult {
+        if self.covers_all {
+            return Ok(());
+        }
+
+        let place = chart.display();
+        for address in dependencies::list_download_addresses(chart).await? {
+            self.require(&address, format_args!("the chart in {place}"))?;
+        }
+
+        let addresses = schemas::list_addresses(chart).map_err(|error| {
+            Failure::failed(format!(
+                "cannot read the values schemas of the chart in {place}: {error}"
+            ))
+        })?;
+        for address in addresses {
+            self.require(
+                &address,
+                format_args!("a values schema of the chart in {place}"),
+            )?;
+        }
+        Ok(())
     }
 }

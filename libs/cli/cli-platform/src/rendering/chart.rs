@@ -37,7 +37,7 @@ struct HelmCall<'a> {
     may_look_up: bool,
 }
 
-pub(super) fn is_chart(path: &Path) -> bool {
+pub fn is_chart(path: &Path) -> bool {
     path.join(FILE_NAME).is_file() || (path.is_file() && is_archive(path))
 }
 

@@ -14,7 +14,7 @@ use walkdir::WalkDir;
 /// Beginnings of the values that replace random ones: of a text, and of a number.
 pub(super) const FIXED_VALUES: [&str; 2] = ["qqqq", "7777"];
 /// Helm's own limit for the content of an archive.
-const MAX_ARCHIVE_BYTES: u64 = 100 << 20;
+pub(super) const MAX_ARCHIVE_BYTES: u64 = 100 << 20;
 /// Helm renders the deepest template first, also among those of subcharts.
 const FIRST_TEMPLATE_DEPTH: usize = 40;
 

@@ -568,3 +568,45 @@ fn an_early_approval_is_void_once_the_application_in_another_repository_changes(
     assert_says(&ok(team.run(&follow)), &["is void"]);
     assert_eq!(read_value(&team, "billing"), "billing second");
 }
+
+#[test]
+#[ignore = "servers"]
+fn a_values_schema_reads_a_file_of_the_follower_only_with_permission() {
+    let Some(team) = Team::cluster_wide() else {
+        return;
+    };
+    team.write("../private.json", "{}");
+    let address = format!("file://{}/private.json", team.folder.path().display());
+    let schema = json!({"$schema": "http://json-schema.org/draft-07/schema#", "allOf": [{"$ref": format!("{address}#")}]});
+
+    for name in ["inner", "outer"] {
+        team.write(
+            &format!("{name}/Chart.yaml"),
+            &format!("{{apiVersion: v2, name: {name}, version: 1.0.0}}"),
+        );
+    }
+    team.write(
+        "inner/templates/settings.yaml",
+        &write_settings("{{ .Release.Name }}", "first"),
+    );
+    team.write("inner/values.schema.json", &schema.to_string());
+    ok(team.run_tool("helm", "package inner --destination outer/charts"));
+    ok(team.run_tool("helm", "package outer"));
+    for (name, path) in [
+        ("inner", "inner"),
+        ("outer", "outer"),
+        ("packed", "outer-1.0.0.tgz"),
+    ] {
+        add_application(&team, name, json!([{"path": path}]));
+    }
+    team.commit("First");
+
+    let dry_run = "follow . --apps apps --dry-run";
+    let refused = team.run(dry_run).out;
+    assert_eq!(
+        refused.matches(&format!("--allow-repo {address}")).count(),
+        3,
+        "{refused}"
+    );
+    ok(team.run(&format!("{dry_run} --allow-repo {address}")));
+}

@@ -153,8 +153,8 @@ fn require_permission(address: &str, rules: &ReadingRules<'_>) -> Result<(), Ski
         return Ok(());
     }
 
-    let address = Address(address.to_owned()).describe();
+    let remedy = Address(address.to_owned()).suggest_pattern();
     Err(Skip::Unsupported(format!(
-        "its source is another repository; if you trust it, add --allow-repo {address}"
+        "its source is another repository; {remedy}"
     )))
 }

@@ -17,6 +17,11 @@ impl Address {
         }
     }
 
+    /// Returns the remedy for an address that no pattern covers.
+    pub fn suggest_pattern(&self) -> String {
+        format!("if you trust it, add --allow-repo {}", self.describe())
+    }
+
     /// Returns the login in the address, with its `@`.
     pub fn find_login(&self) -> &str {
         let rest = self.0.split_once("://").map_or("", |(_, rest)| rest);

@@ -68,7 +68,7 @@ pub(super) struct Rounds<'a> {
     reader: ApplicationReader,
     overview: Overview,
     board: ProgressBoard,
-    /// Tasks whose last check has found that they wait for another one, which goes on by itself.
+    /// Tasks that waited for another task in their last check. That one continues without help.
     waiting: BTreeSet<TaskName>,
     /// Without --apps, has the only task.
     pub applications: Applications,

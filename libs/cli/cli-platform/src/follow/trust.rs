@@ -43,8 +43,8 @@ impl Trust {
         }
 
         Err(Failure::failed(format!(
-            "{user} needs another repository; if you trust it, add --allow-repo {}",
-            Address(address.to_owned()).describe()
+            "{user} needs another repository; {}",
+            Address(address.to_owned()).suggest_pattern()
         )))
     }
 

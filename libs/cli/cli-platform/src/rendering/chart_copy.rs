@@ -14,7 +14,7 @@ use walkdir::WalkDir;
 /// Beginnings of the values that replace random ones: of a text, and of a number.
 pub(super) const FIXED_VALUES: [&str; 2] = ["qqqq", "7777"];
 /// Helm's own limit for the content of an archive.
-pub(super) const MAX_ARCHIVE_BYTES: u64 = 100 << 20;
+const MAX_ARCHIVE_BYTES: u64 = 100 << 20;
 /// Helm renders the deepest template first, also among those of subcharts.
 const FIRST_TEMPLATE_DEPTH: usize = 40;
 
@@ -44,7 +44,11 @@ pub(super) fn is_archive(path: &Path) -> bool {
 
 /// Returns the content of an archive without its compression.
 pub(super) fn open_archive(path: &Path) -> io::Result<impl io::Read> {
-    Ok(GzDecoder::new(File::open(path)?).take(MAX_ARCHIVE_BYTES))
+    File::open(path).map(decompress)
+}
+
+pub(super) fn decompress(archive: impl io::Read) -> impl io::Read {
+    GzDecoder::new(archive).take(MAX_ARCHIVE_BYTES)
 }
 
 impl ChartCopy {

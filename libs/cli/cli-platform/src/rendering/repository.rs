@@ -1,8 +1,7 @@
 //! Downloads charts from Helm repositories and OCI registries, with the user's own `helm` and its logins.
 
 use std::{
-    fmt, fs,
-    io::{self, Read},
+    fmt, fs, io,
     path::{Component, Path, PathBuf},
 };
 
@@ -12,7 +11,8 @@ use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
 use super::{
-    chart, dependencies::list_repositories, helm::prepare_without_cluster, read_main_file,
+    chart, chart_copy::decompress, dependencies::list_repositories, helm::prepare_without_cluster,
+    read_main_file,
 };
 use crate::{
     follow::address::Address,
@@ -20,9 +20,6 @@ use crate::{
         create_private_folder, describe_file_error, run_program, run_to_end, write_temporary_file,
     },
 };
-
-/// Size of a chart's files together, as in Helm.
-const MAX_CHART_BYTES: u64 = 100 << 20;
 
 /// A chart in a repository.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -278,8 +275,7 @@ fn hide_login(repository: &str, failure: Failure) -> Failure {
 /// Writes the plain files of an archive, without its top folder. Leaves out those that only count for a chart's source:
 /// they could name files of this computer, or hide files that Helm reads in an archive.
 fn unpack_files(archive: &[u8], folder: &Path) -> io::Result<()> {
-    let mut archive =
-        tar::Archive::new(flate2::read::GzDecoder::new(archive).take(MAX_CHART_BYTES));
+    let mut archive = tar::Archive::new(decompress(archive));
 
     for entry in archive.entries()? {
         let mut entry = entry?;

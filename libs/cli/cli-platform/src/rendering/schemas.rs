@@ -6,11 +6,10 @@ use std::{
     path::Path,
 };
 
-use flate2::read::GzDecoder;
 use serde_json::Value;
 
 use super::{
-    chart_copy::{MAX_ARCHIVE_BYTES, is_archive, open_archive},
+    chart_copy::{decompress, is_archive, open_archive},
     dependencies::list_subcharts,
 };
 
@@ -58,11 +57,7 @@ fn add_archive(content: &mut dyn Read, depth: usize, found: &mut Vec<String>) ->
         if path.to_string_lossy().ends_with(FILE_NAME) {
             add_file(entry, found)?;
         } else if is_archive(&path) {
-            add_archive(
-                &mut GzDecoder::new(entry).take(MAX_ARCHIVE_BYTES),
-                depth + 1,
-                found,
-            )?;
+            add_archive(&mut decompress(entry), depth + 1, found)?;
         }
     }
     Ok(())

@@ -27,8 +27,14 @@ pub async fn run(
     let approved = read_application(client, &options.task).await?;
     let name = &approved.report.name;
     if !options.waiting.wait {
+        let condition = match &approved.approval {
+            Some(approval) if !approval.was_shown => {
+                ", if the branch has it. No follower has shown this commit, and it replaces any earlier approval"
+            }
+            _ => "",
+        };
         let text = format_args!(
-            "approved commit {commit} of {name}; the next check of `marea follow` releases it"
+            "approved commit {commit} of {name}; the next check of `marea follow` releases it{condition}"
         );
         return Ok(ui.print_result(&json!({"name": name, "commit": commit}), name, text)?);
     }
@@ -44,7 +50,7 @@ pub async fn run(
                 Exit::TimedOut,
                 format!(
                     "no follower has released the commit yet: {}",
-                    status.report.reason
+                    status.describe()
                 ),
             ));
         }

@@ -8,7 +8,10 @@ use std::{
 use cli_base::{CommandResult, failure::Failure};
 use serde_json::{Value, json};
 
-use super::{chart, find_items, find_texts, helm::prepare_without_cluster, read_main_file};
+use super::{
+    chart, find_items, find_texts, helm::prepare_without_cluster, read_main_file,
+    repository::ChartIndex,
+};
 use crate::{
     program::{create_private_folder, describe_file_error, run_program, write_temporary_file},
     sources::read_documents,
@@ -167,11 +170,18 @@ pub async fn build_dependencies(folder: &Path) -> CommandResult {
         .arg(settings.path())
         .arg("--")
         .arg(folder);
-    run_program(
-        &mut helm,
-        &format!("get the dependencies of the chart in {}", folder.display()),
-    )
-    .await?;
+    let purpose = format!("get the dependencies of the chart in {}", folder.display());
+    if let Err(failure) = run_program(&mut helm, &purpose).await {
+        // For a repository that does not answer, Helm only says that its index is missing.
+        let addresses = list_addresses(&dependencies);
+        for address in addresses
+            .iter()
+            .filter(|address| address.starts_with("http"))
+        {
+            ChartIndex::read(address).await?;
+        }
+        return Err(failure);
+    }
 
     for added in list_subcharts(folder)
         .iter()

@@ -503,6 +503,13 @@ async fn the_files_of_an_application_reach_only_allowed_repositories() {
         &team.run(&follow).err,
         &["whose addresses Marea cannot check"],
     );
+
+    let unreachable = format!("helm cannot read the chart repository {url}");
+    drop(repository);
+    assert_says(
+        &team.run(&follow.replace("--once --wait", "--dry-run")).out,
+        &[&unreachable],
+    );
 }
 
 #[test]

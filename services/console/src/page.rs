@@ -38,6 +38,7 @@ mod standings;
 pub mod system;
 mod table_page;
 mod tally;
+mod tally_period;
 mod task;
 mod task_list;
 #[cfg(test)]

@@ -13,8 +13,8 @@ use contests::{
     ContestRevision, Definition, Standings,
     gate::ContestState,
     standings::{
-        Counts, HistoryRecorder, MAX_HISTORY_ROWS, Rankings, StandingsFilter, StandingsHistory,
-        StandingsStatus,
+        Counts, HistoryRecorder, MAX_HISTORY_ROWS, RankingInputs, Rankings, StandingsFilter,
+        StandingsHistory, StandingsStatus,
     },
 };
 use futures::TryStreamExt as _;
@@ -326,14 +326,19 @@ fn add_current_board(
 ) {
     let rankings = sum.rank(definition);
     let status = StandingsStatus::new(ContestState::Open);
-    let standings = rankings.select(status, select_board(definition));
+    let standings = rankings.select(status, select_board(definition), &RankingInputs::default());
     add_board(recorder, time, definition, &standings);
 }
 
-/// Selects the first rows of the contest's board.
+/// Selects the first rows of the contest's board. Selects no tally if the board has no history.
 fn select_board(definition: &Definition) -> StandingsFilter<'_> {
+    let board = &definition.tallies[definition.board];
     StandingsFilter {
-        tally: Some(&definition.tallies[definition.board].name),
+        tally: Some(if definition.has_history() {
+            &board.name
+        } else {
+            ""
+        }),
         top: Some(MAX_HISTORY_ROWS),
         ..StandingsFilter::default()
     }

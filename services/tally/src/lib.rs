@@ -36,6 +36,7 @@ mod key_limits;
 mod lease;
 mod ledger_contests;
 mod migration;
+mod rankings;
 mod regular_audits;
 mod repair;
 mod replacements;
@@ -48,6 +49,7 @@ mod stores;
 mod sweep;
 mod tenant_rows;
 mod timed_audit;
+mod timed_counters;
 mod verdicts;
 mod verify;
 

@@ -3,6 +3,7 @@
 
 pub(crate) mod audits;
 pub(crate) mod counters;
+pub(crate) mod folds;
 pub(crate) mod keys;
 mod pace;
 
@@ -16,7 +17,7 @@ use contests::{ContestRevision, EntryNumbers, catch_up::SupplementNumbers, seal:
 use parking_lot::Mutex;
 use task_records::ContestEnd;
 
-use self::{audits::ContestAudits, counters::ContestCounters, keys::SharedKeys};
+use self::{audits::ContestAudits, counters::ContestCounters, folds::RoundFolds, keys::SharedKeys};
 use crate::RebuildResult;
 
 /// States of the rounds that are in use, by log name.
@@ -30,6 +31,8 @@ pub(crate) struct RoundState {
     pub(crate) audits: OnceLock<Arc<ContestAudits>>,
     /// Locked while one caller reads the counters for all.
     pub(crate) counters: tokio::sync::Mutex<ContestCounters>,
+    /// Sums of the ledger.
+    pub(crate) folds: Mutex<RoundFolds>,
     /// Registered keys by tally.
     pub(crate) keys: Mutex<HashMap<String, SharedKeys>>,
     /// Locked while a repair runs.

@@ -12,7 +12,10 @@ use contests::{
     Definition, Standings,
     catch_up::Coverage,
     seal::FinalResult,
-    standings::{StandingsFilter, StandingsHistory, StandingsStatus},
+    standings::{
+        Counts, RankingInputs, RoundSource, StandingsFilter, StandingsHistory, StandingsStatus,
+        TimedCounters,
+    },
 };
 
 use crate::{
@@ -34,6 +37,7 @@ pub struct StandingsData {
     pub definition: Arc<Definition>,
     /// Log name of the round.
     pub(crate) log_name: String,
+    pub(crate) counts: Arc<Counts>,
     /// Rankings of the counts.
     rankings: Arc<SharedRankings>,
     /// What the rankings lack.
@@ -50,14 +54,30 @@ pub struct StandingsData {
 
 impl StandingsData {
     /// Returns the counts.
-    pub fn counts(&self) -> &contests::standings::Counts {
-        self.rankings.counts()
+    pub fn counts(&self) -> &Counts {
+        &self.counts
     }
 
-    /// Returns a part of the standings.
+    /// Returns what another contest needs to combine its tallies.
+    pub(crate) fn to_source<'a>(
+        &'a self,
+        timed: &'a [Arc<TimedCounters>],
+    ) -> (RoundSource<'a>, &'a Coverage) {
+        (self.rankings.to_source(timed), &self.coverage)
+    }
+
+    /// Returns a part of the standings from the counters alone, so without periods, `ties` and other contests.
     pub fn rank(&self, filter: StandingsFilter<'_>) -> Standings {
-        let mut ranked = self.rankings.select(self.status, filter);
-        self.coverage.annotate(&mut ranked);
+        self.rank_with(filter, &RankingInputs::default())
+    }
+
+    pub(crate) fn rank_with(
+        &self,
+        filter: StandingsFilter<'_>,
+        inputs: &RankingInputs<'_>,
+    ) -> Standings {
+        let mut ranked = self.rankings.select(self.status, filter, inputs);
+        self.coverage.annotate(&self.definition, &mut ranked);
         ranked.totals.batches = self.status.version;
         // `select` takes every closed and settled contest for final, but it may not be sealed yet.
         ranked.r#final &= self.is_final;
@@ -195,6 +215,7 @@ impl StandingsReader {
         let data = StandingsData {
             definition: definition.clone(),
             log_name,
+            counts: sum.counts.clone(),
             rankings: sum.rank(definition),
             coverage,
             status,

@@ -11,6 +11,7 @@ mod file_rows;
 mod heading;
 mod journal;
 pub(crate) mod notation;
+mod places;
 mod print;
 pub(crate) mod problems;
 mod progress;

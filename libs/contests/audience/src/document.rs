@@ -19,6 +19,7 @@ pub(crate) static PHONE_STYLES: LazyLock<String> =
     LazyLock::new(|| join_styles(include_str!("assets/phone.css")));
 pub(crate) static SCREEN_STYLES: LazyLock<String> =
     LazyLock::new(|| join_styles(include_str!("assets/screen.css")) + &format_color_classes());
+pub(crate) const PLACES_SCRIPT: &str = include_str!("assets/places.js");
 pub(crate) const RECEIPT_SCRIPT: &str = include_str!("assets/receipt.js");
 pub(crate) const SHEET_SCRIPT: &str = include_str!("assets/sheet.js");
 pub(crate) const SCHEDULE_SCRIPT: &str = include_str!("assets/schedule.js");
@@ -34,6 +35,7 @@ static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
         )
     };
     let scripts = [
+        PLACES_SCRIPT,
         RECEIPT_SCRIPT,
         SCHEDULE_SCRIPT,
         SCREEN_SCRIPT,

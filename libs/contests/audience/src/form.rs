@@ -9,7 +9,12 @@ use contests::{
 use jiff::Timestamp;
 use maud::{Html, html};
 
-use crate::{Answers, Page, Texts, document::PHONE_STYLES, schedule::render_schedule, vote_path};
+use crate::{
+    Answers, Page, Texts,
+    document::{PHONE_STYLES, PLACES_SCRIPT},
+    schedule::render_schedule,
+    vote_path,
+};
 
 #[cfg(test)]
 mod tests;
@@ -121,6 +126,7 @@ impl<'a> Form<'a> {
                     (self.render_voter(texts))
                     button disabled[notice == Some(Notice::Preview)] { (texts.vote) }
                 }
+                @if definition.fields.iter().any(|field| field.is_ranked) { script { (Html::from_already_escaped_const(PLACES_SCRIPT)) } }
             }
         };
         Page::new(texts, &definition.title, &PHONE_STYLES, &html! {}, &body)
@@ -142,7 +148,16 @@ impl<'a> Form<'a> {
     fn render_fault(&self, texts: &Texts, field: &str) -> Html {
         // The focus makes the browser scroll to the first one.
         let is_wrong = self.wrong_fields.iter().any(|name| name == field);
-        html! { @if is_wrong { span.fault role="alert" tabindex="-1" autofocus { (texts.check_answer) } } }
+        if !is_wrong {
+            return html! {};
+        }
+
+        let mut chosen = HashSet::new();
+        let has_repeat = self
+            .answers
+            .list(field)
+            .any(|choice| !choice.is_empty() && !chosen.insert(choice));
+        html! { span.fault role="alert" tabindex="-1" autofocus { (if has_repeat { &texts.pick_once } else { &texts.check_answer }) } }
     }
 
     fn render_field(&self, texts: &Texts, field: &BallotField) -> Html {
@@ -161,6 +176,20 @@ impl<'a> Form<'a> {
             (self.render_fault(texts, name))
         };
         match &field.field_type {
+            FieldType::Text { values, .. } if field.is_ranked => html! {
+                fieldset.places { legend { (heading) }
+                    @for place in 0..field.count_places() {
+                        @let chosen = self.answers.list(name).nth(place);
+                        label {
+                            span { (texts.place.replace("{place}", &(place + 1).to_string())) }
+                            select name=(name) required[is_required && place == 0] {
+                                option value="" { "–" }
+                                @for value in values { option value=(value) selected[chosen == Some(value)] { (value) } }
+                            }
+                        }
+                    }
+                }
+            },
             FieldType::Text { values, .. } if !values.is_empty() => html! {
                 fieldset { legend { (heading) }
                     @for (position, value) in values.iter().enumerate() {
@@ -231,6 +260,7 @@ pub(crate) fn choose_input(field: &BallotField) -> (&'static str, usize) {
 pub(crate) fn format_value(texts: &Texts, field: &BallotField, value: &FieldValue<'_>) -> String {
     match value {
         FieldValue::Missing => String::new(),
+        FieldValue::Text(text) if field.is_ranked => field.format_order(text),
         FieldValue::Text(text) if field.max_choices.is_some() => {
             field.rename_choices(text).replace(CHOICE_SEPARATOR, " · ")
         }
@@ -242,10 +272,14 @@ pub(crate) fn format_value(texts: &Texts, field: &BallotField, value: &FieldValu
 pub(crate) fn describe_limits(texts: &Texts, field: &BallotField) -> String {
     let format = |units| texts.localize(&decimal::format(units, field.decimals));
     match (&field.field_type, field.max_choices) {
-        (_, Some(max)) => texts.pick_several.replace(
-            "{max}",
-            &max.min(field.field_type.values().len()).to_string(),
-        ),
+        (_, Some(_)) => {
+            let text = if field.is_ranked {
+                &texts.pick_order
+            } else {
+                &texts.pick_several
+            };
+            text.replace("{max}", &field.count_places().to_string())
+        }
         (FieldType::Text { values, .. }, None) if !values.is_empty() => texts.pick_one.clone(),
         _ if field.is_duration => texts.time_format.clone(),
         (FieldType::Integer { min, max }, None) if *min > -MAX_INTEGER && *max < MAX_INTEGER => {

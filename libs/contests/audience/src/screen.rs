@@ -128,8 +128,7 @@ impl Screen<'_> {
         let Some(label) = &row.label else {
             return html! { li.covered data-key={ " " (position) } { "?" } };
         };
-        let is_winner =
-            row.place == Some(1) && self.standings.r#final && self.standings.totals.counted > 0;
+        let is_winner = row.place == Some(1) && self.standings.r#final;
         html! {
             @let [left, right] = row.bar;
             @let style = format!("--from:{left:.3};--share:{:.3};{}", right - left, count_letters(label));
@@ -139,7 +138,7 @@ impl Screen<'_> {
                 @if !row.value.is_empty() {
                     " " span.value { b { (row.value) } @if !row.detail.is_empty() { " " small { (row.detail) } } }
                 }
-                @for (title, value) in &row.then { " " span.value { b { (value) } " " small { (title) } } }
+                @for (title, value) in &row.columns { " " span.value { b { (value) } " " small { (title) } } }
             }
         }
     }
@@ -158,12 +157,12 @@ impl Screen<'_> {
                 ..
             })
         );
+        // A part in another contest may be hidden for any time.
+        let is_never = is_never
+            || !self.definition.hides_standings(state, None)
+            || (state == ContestState::Closed && reveal.is_none());
         let shown_from = reveal.and_then(|reveal| reveal.shown_from);
-        let best = rows
-            .iter()
-            .filter_map(|row| row.place)
-            .min()
-            .filter(|_| self.standings.totals.counted > 0);
+        let best = rows.iter().filter_map(|row| row.place).min();
         let at_best = rows
             .iter()
             .filter(|row| best.is_some() && row.place == best);

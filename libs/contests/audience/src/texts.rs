@@ -40,7 +40,7 @@ texts! {
     other_code not_saved keep_score scores one_score score_count place reveal_follows unsaved unsaved_instead
     unsaved_count has_unsaved lost_changes unconfirmed_changes too_late judge_struck score_struck struck_detail no_seat
     lost_ballots opens_at closes_at lowest_wins time_format min_scores catching_up left_out other_limit cut_rows
-    unknown_detail
+    unknown_detail pick_order pick_once round total missing_part first_wins
 }
 
 impl Texts {

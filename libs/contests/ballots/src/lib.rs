@@ -123,7 +123,8 @@ pub trait BallotLog: Send + Sync + 'static {
     /// Returns one page of a contest's log, newest first.
     async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error>;
 
-    /// Returns the counted ballots of these entries' batches that the log still has, in any order. Rows have no voter.
+    /// Returns the counted ballots of these entries' batches that the log still has, each batch in its order. Rows have no
+    /// voter.
     async fn read_counted(
         &self,
         contest: &str,

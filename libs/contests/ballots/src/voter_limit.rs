@@ -11,8 +11,7 @@ pub(crate) const KEPT_AFTER_PERIOD_MS: i64 = 30 * 24 * 3_600 * 1_000;
 pub(crate) struct VoterLimit {
     /// Maximum number of ballots that count per voter and period.
     pub(crate) max: u32,
-    /// Number of the period in which ingest built the batch, by ingest's clock. Period 0 began in 1970, and each period
-    /// lasts for the contest's `every`.
+    /// Number of the period in which ingest built the batch, by ingest's clock.
     pub(crate) period: i64,
     /// Time from which the places of the period may be deleted, in milliseconds since 1970; `None` if the period never
     /// ends.
@@ -23,19 +22,10 @@ impl VoterLimit {
     /// Returns the limit for a batch that was built at this time; `None` if the contest has no limit.
     pub(crate) fn for_batch(definition: &Definition, built: Timestamp) -> Option<Self> {
         let max = definition.voters.max_ballots?;
-        let every = definition.voters.every.unwrap_or_default();
-        let Ok(every @ 1..) = i64::try_from(every.as_millis()) else {
-            return Some(Self {
-                max,
-                period: 0,
-                places_expire: None,
-            });
-        };
-        let period = built.as_millisecond().div_euclid(every);
-        let end = (period + 1).checked_mul(every);
+        let (period, end) = definition.find_voting_period(built).unzip();
         Some(Self {
             max,
-            period,
+            period: period.unwrap_or(0),
             places_expire: end.map(|end| end.saturating_add(KEPT_AFTER_PERIOD_MS)),
         })
     }

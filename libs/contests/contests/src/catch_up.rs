@@ -83,7 +83,7 @@ impl Definition {
     /// # Errors
     /// If the tally cannot count the ballots of that revision.
     pub fn list_additions(&self, tally: &Tally, earlier: &Self) -> Result<Vec<Addition>, Obstacle> {
-        if earlier.find_tally(&tally.name).is_some() {
+        if tally.is_combined() || earlier.find_tally(&tally.name).is_some() {
             return Ok(vec![]);
         }
 
@@ -133,19 +133,19 @@ impl Definition {
     pub fn counts_differently_from(&self, earlier: &Self) -> bool {
         self.tallies
             .iter()
-            .any(|tally| earlier.find_tally(&tally.name).is_none())
+            .any(|tally| !tally.is_combined() && earlier.find_tally(&tally.name).is_none())
             || self.has_other_limit(earlier)
     }
 
     fn has_other_limit(&self, earlier: &Self) -> bool {
-        (self.voters.max_ballots, self.voters.every)
-            != (earlier.voters.max_ballots, earlier.voters.every)
+        self.voters.max_ballots != earlier.voters.max_ballots
+            || self.has_other_voting_periods(earlier)
     }
 
     /// Returns true if the limit per voter may refuse a ballot that an earlier revision has counted.
     pub(crate) fn has_stricter_limit(&self, earlier: &Self) -> bool {
         match (self.voters.max_ballots, earlier.voters.max_ballots) {
-            (Some(now), Some(before)) => now < before || self.voters.every != earlier.voters.every,
+            (Some(now), Some(before)) => now < before || self.has_other_voting_periods(earlier),
             (Some(_), None) => true,
             (None, _) => false,
         }
@@ -204,6 +204,6 @@ impl BallotField {
     /// Returns true if logged values of the other field mean the same in this one.
     fn has_type_of(&self, other: &Self) -> bool {
         std::mem::discriminant(&self.field_type) == std::mem::discriminant(&other.field_type)
-            && self.decimals == other.decimals
+            && (self.decimals, self.is_ranked) == (other.decimals, other.is_ranked)
     }
 }

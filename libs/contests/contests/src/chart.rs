@@ -4,7 +4,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::{
     Definition,
-    definition::{BallotField, FieldType, Measure, Order, Tally},
+    definition::{BallotField, FieldType, Measure, Method, Order, Tally},
     standings::RankingRow,
 };
 
@@ -41,7 +41,7 @@ pub enum ChartKind {
     Figure,
     /// One bar per row.
     Bars,
-    /// A ranking with one column per tally that breaks its ties.
+    /// A ranking with further columns: the tallies that break its ties, its rounds, or its parts.
     Table,
     /// A ring with one slice per row.
     Shares,
@@ -123,7 +123,12 @@ impl Definition {
             .rposition(|field| field.list_few_values().is_some());
         let is_number = |part: usize| matches!(fields[part].field_type, FieldType::Integer { .. });
         match (fields.as_slice(), few) {
-            _ if !tally.then.is_empty() => ChartKind::Table,
+            _ if !tally.then.is_empty()
+                || tally.method == Method::Runoff
+                || tally.is_combined() =>
+            {
+                ChartKind::Table
+            }
             ([], _) => ChartKind::Figure,
             _ if tally.name == self.tallies[self.board].name || !has_parts => ChartKind::Bars,
             ([_] | [_, _], Some(part)) if is_number(part) && tally.measure == Measure::Count => {

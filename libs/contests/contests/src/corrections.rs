@@ -3,6 +3,9 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use jiff::Timestamp;
+use uuid::Uuid;
+
 pub use crate::ledger::versions::BallotVersion;
 use crate::{
     Definition, FieldValue,
@@ -11,7 +14,6 @@ use crate::{
         KEY_SEPARATOR, OTHERS_KEY, RULINGS, VERSIONS, count_tally, list_counters,
         versions::SEAT_LIMIT,
     },
-    spelling::normalized,
     standings::Counters,
     strike::{Ruling, StrikeTarget},
 };
@@ -199,26 +201,21 @@ impl<'c> Corrections<'c> {
 
     /// Returns the counters that the tallies would have if only the current ballots had been cast.
     pub(crate) fn recount(&self, definition: &Definition) -> Counters {
-        let increments = definition.tallies.iter().flat_map(|tally| {
+        let mut counters = Counters::default();
+        for tally in &definition.tallies {
             let used = tally.list_used_fields();
             let allowed = self
                 .current
                 .iter()
                 .filter(|version| !version.withheld.iter().any(|one| used.contains(one)));
-            count_tally(
-                tally,
-                &definition.fields,
-                allowed.map(|version| version.values.as_slice()),
-            )
-        });
-        increments
-            .map(|increment| {
-                (
-                    normalized(&increment.counter_name()).into_owned(),
-                    increment.amount,
-                )
-            })
-            .collect()
+
+            // They are in order, like the ballots of one batch.
+            let ballots = allowed.map(|version| version.values.as_slice()).enumerate();
+            for increment in count_tally(tally, &definition.fields, ballots) {
+                counters.add_timed(&increment, Timestamp::UNIX_EPOCH, Uuid::nil());
+            }
+        }
+        counters
     }
 }
 

@@ -9,16 +9,17 @@
 
 use std::{fmt, time::Duration};
 
-use jiff::Timestamp;
+use jiff::{Timestamp, tz::TimeZone};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{decimal, duration};
+use crate::{decimal, duration, period::PeriodLength};
 
 mod audience;
 mod canonical;
 mod captions;
 mod choices;
+mod method;
 mod names;
 mod parse;
 mod privacy;
@@ -30,6 +31,7 @@ mod typed_texts;
 
 pub use audience::{Audience, DEFAULT_PER_ADDRESS, Visibility, VoterProof};
 pub use choices::CHOICE_SEPARATOR;
+pub use method::{Combination, Method, Part, PartFault, PartYield, WEIGHT_DECIMALS};
 pub use names::{COMMON_FIELDS, FieldLabel, find_label, shorten_title};
 pub use revision::{ContestRevision, InvalidRevision};
 pub use search::FieldFilter;
@@ -127,6 +129,8 @@ pub struct Definition {
     pub voters: VoterRules,
     /// Period in which ballots are accepted, unless the gate overrides it.
     pub open: OpenPeriod,
+    /// Time zone of the periods of tallies and of `voters.every`, if the file names one.
+    pub time_zone: Option<TimeZone>,
     /// Names that log and rankings hide: fields or `voter`.
     pub hidden: Vec<String>,
     /// Time that ballots stay in the log after they were cast; `None` keeps them.
@@ -170,6 +174,8 @@ pub struct BallotField {
     pub unit: Option<String>,
     /// Highest number of listed values in one ballot; `None` if a ballot has one.
     pub max_choices: Option<usize>,
+    /// True if a ballot keeps its choices in the voter's order. A skipped place is empty. The field has `max_choices`.
+    pub is_ranked: bool,
     /// Earlier names of listed values or typed texts, oldest first, each with the current name.
     pub renamed: Vec<(String, String)>,
     /// Values that rankings leave out. A typed text may be listed as its digest.
@@ -281,8 +287,14 @@ pub struct Tally {
     pub title: Option<String>,
     /// Positions of the fields that form the key.
     pub by: Vec<usize>,
-    /// What the value of a row is.
+    /// How it gets its values.
+    pub method: Method,
+    /// What the value of a row is. A count, unless the method is [`Method::Measured`].
     pub measure: Measure,
+    /// Set if it has one ranking per period.
+    pub period: Option<PeriodLength>,
+    /// True if the row that has reached its value first wins the ties that `then` leaves.
+    pub first_wins_ties: bool,
     /// Which value comes first.
     pub order: Order,
     /// Indexes of the tallies that break ties, in order. They have the same `by`.
@@ -510,11 +522,17 @@ impl Definition {
                 "voters.every",
                 self.is_secret() && self.voters.every != earlier.voters.every,
             ),
+            (
+                "time_zone",
+                self.is_secret() && self.has_other_voting_periods(earlier),
+            ),
         ];
         let find_changed_key = |field: &BallotField| {
             let before = &earlier.fields[earlier.field_position(&field.name)?];
             let keeps_names = field.keeps_names_of(before, per(self).as_ref() == Some(&field.name));
-            let key = if field.decimals == before.decimals {
+            let key = if field.is_ranked != before.is_ranked {
+                "ranked"
+            } else if field.decimals == before.decimals {
                 (!keeps_names).then_some("renamed")?
             } else {
                 "decimals"
@@ -545,7 +563,9 @@ impl Definition {
                 .get(*field)
                 .map_or(1, BallotField::count_possible_values)
         };
-        tally.by.iter().map(possible).fold(1, u64::saturating_mul) > tally.max_keys as u64
+        // Each order of the choices is a key of a runoff.
+        tally.method == Method::Runoff
+            || tally.by.iter().map(possible).fold(1, u64::saturating_mul) > tally.max_keys as u64
     }
 
     /// Returns true if the contest draws a field, which needs a draw key.

@@ -49,20 +49,21 @@ impl CsvWriter {
     }
 
     /// Returns a ranking with a heading: the place, the fields of the key, the value, the number of scores of an average,
-    /// and the values that break ties. A missing place or value is empty.
+    /// and the further columns. A missing place or value is empty.
     pub fn format_ranking(self, ranking: &Ranking) -> String {
         let has_scores = ranking.kind.has_score_counts();
+        let columns = ranking.name_columns().len();
         let mut table = join_cells(&name_columns(ranking));
         for row in &ranking.rows {
             let mut cells = vec![row.format_place()];
             cells.extend(row.key.iter().map(|part| self.format_key(part)));
             cells.push(row.format_value());
             cells.extend(has_scores.then(|| row.count_scores().to_string()));
-            cells.extend(
-                row.then
-                    .iter()
-                    .map(|value| value.as_ref().map(RowValue::format).unwrap_or_default()),
-            );
+            cells.extend((0..columns).map(|column| {
+                row.find_column(column)
+                    .map(RowValue::format)
+                    .unwrap_or_default()
+            }));
             table += &join_cells(&cells);
         }
         table
@@ -86,7 +87,7 @@ fn name_columns(ranking: &Ranking) -> Vec<String> {
     }
     columns.append(&mut values);
 
-    for tally in &ranking.then {
+    for tally in &ranking.name_columns() {
         if columns.contains(tally) {
             columns.push(format!("tallies.{tally}"));
         } else {

@@ -5,7 +5,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::definition::{BallotField, Definition, FieldType, MAX_INTEGER};
+use crate::definition::{BallotField, CHOICE_SEPARATOR, Definition, FieldType, MAX_INTEGER};
 
 mod invalid;
 mod names;
@@ -80,6 +80,9 @@ impl<'d> Generator<'d> {
     fn draw_value(&mut self, field: &BallotField) -> Value {
         match &field.field_type {
             FieldType::Integer { min, max } => field.to_json(self.draw_integer(*min, *max)),
+            FieldType::Text { values, .. } if field.is_ranked => self
+                .draw_order(values, field.max_choices.unwrap_or(1))
+                .into(),
             FieldType::Text { values, .. } if !values.is_empty() => {
                 self.random.pick_popular(values).clone().into()
             }
@@ -98,6 +101,16 @@ impl<'d> Generator<'d> {
                     .into()
             }
         }
+    }
+
+    /// Draws the text of a ranked field with 1 to `most` choices.
+    fn draw_order(&mut self, values: &[String], most: usize) -> String {
+        let mut rest = Vec::from_iter(values.iter().map(String::as_str));
+        let places = 1 + self.random.below(most.min(values.len()) as u64);
+        let order = Vec::from_iter(
+            (0..places).map(|_| rest.remove(self.random.pick_popular_index(rest.len()))),
+        );
+        order.join(&CHOICE_SEPARATOR.to_string())
     }
 
     fn draw_person(&mut self) -> String {

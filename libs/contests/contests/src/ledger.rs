@@ -9,15 +9,19 @@ use crate::{
     standings::Counters,
 };
 
+mod counting;
 mod from_verdicts;
 mod numbers;
 #[cfg(test)]
 mod tests;
+mod timed;
 pub(crate) mod versions;
 
+pub(crate) use counting::count_tally;
 pub use from_verdicts::BatchMismatch;
-pub(crate) use from_verdicts::count_tally;
 pub use numbers::EntryNumbers;
+pub use timed::MAX_ID_SKEW;
+pub(crate) use timed::{Moment, REACHED_PREFIX};
 pub use versions::{MAX_RULINGS, MAX_VERSIONS, RULINGS, VERSIONS};
 
 /// Separates the parts of a counter's key. In the counter's name, it also separates the tally from the key. No text of
@@ -89,6 +93,19 @@ impl Tally {
         let counters = 1 + list_value_counters(self).len();
         (counters * (COUNTER_BYTES + self.name.len() + key.len())) as u64
     }
+}
+
+/// Returns the name of the tally whose rows the counters with this name belong to.
+pub(crate) fn strip_prefixes(name: &str) -> &str {
+    let prefixes = [
+        SUM_PREFIX,
+        MAXIMUM_PREFIX,
+        LOWEST_PREFIX,
+        MISSING_PREFIX,
+        NON_POSITIVE_PREFIX,
+    ];
+    name.strip_prefix(REACHED_PREFIX)
+        .unwrap_or_else(|| name.trim_start_matches(prefixes))
 }
 
 /// Returns the keys and amounts of the counters with this name, by key.
@@ -210,16 +227,8 @@ impl LedgerEntry {
         limit: usize,
         has_counter: impl Fn(&str) -> bool,
     ) {
-        let prefixes = [
-            SUM_PREFIX,
-            MAXIMUM_PREFIX,
-            LOWEST_PREFIX,
-            MISSING_PREFIX,
-            NON_POSITIVE_PREFIX,
-        ];
-        let is_excess = |one: &mut Increment| {
-            one.tally.trim_start_matches(prefixes) == tally && !has_counter(&one.key)
-        };
+        let is_excess =
+            |one: &mut Increment| strip_prefixes(&one.tally) == tally && !has_counter(&one.key);
         let excess = Vec::from_iter(self.increments.extract_if(.., is_excess));
         if !excess.is_empty() {
             let own = excess.iter().filter(|increment| increment.tally == tally);

@@ -27,6 +27,7 @@ pub mod gate;
 pub mod generate;
 pub mod jury;
 pub mod ledger;
+pub mod period;
 pub mod round;
 pub mod samples;
 pub mod seal;

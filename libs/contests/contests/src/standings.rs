@@ -11,7 +11,9 @@ use crate::{
     gate::ContestState,
 };
 
+mod combined;
 mod counters;
+mod fold;
 mod history;
 mod index;
 #[cfg(test)]
@@ -22,8 +24,10 @@ mod ranking_json;
 #[cfg(test)]
 mod recount_tests;
 mod rows;
+mod runoff;
 mod sort_key;
 mod sorted;
+mod source;
 mod spellings;
 #[cfg(test)]
 mod tests;
@@ -31,13 +35,15 @@ mod totals;
 mod value_format;
 
 pub use counters::Counters;
+pub use fold::{LedgerFold, TimedCounters};
 pub use history::{
     HistoryRecorder, MAX_HISTORY_ROWS, RowHistory, StandingsHistory, StandingsWithHistory,
 };
 pub use index::RankingIndex;
 pub use rank::{Rankings, StandingsFilter, StandingsStatus, Surroundings};
-pub use ranking::{FoundRow, Ranking, RankingKind, RankingRow, RowValue};
+pub use ranking::{FoundRow, PartColumn, Ranking, RankingKind, RankingRow, RowValue};
 use ranking_json::RankingJson;
+pub use source::{RankingInputs, RoundSource};
 pub use value_format::AVERAGE_DECIMALS;
 
 /// Maximum value of the query parameter `top` of `GET /contests/{contest}/standings`.
@@ -148,6 +154,18 @@ impl Standings {
             warnings.push(format!("{tally}: {WITHHELD_REASON}"));
         }
         (!warnings.is_empty()).then(|| warnings.join(" "))
+    }
+
+    /// Returns true if any ballot counts for the tally with this name, in the shown period and in any of its parts.
+    pub fn has_ballots_for(&self, tally: &str) -> bool {
+        match self.tallies.get(tally) {
+            Some(ranking)
+                if ranking.period.is_some() || matches!(ranking.kind, RankingKind::Combined(_)) =>
+            {
+                ranking.size > 0
+            }
+            _ => self.totals.counted > 0,
+        }
     }
 
     /// Returns the standings without anything that depends on the choices of the ballots.

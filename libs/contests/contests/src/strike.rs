@@ -12,11 +12,11 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub(crate) use self::effects::EFFECTS;
 pub use self::{
     deduction::BestValueSearch,
     effects::{BatchRuling, CountedBatch, MARKS, MAX_STRUCK_BALLOTS, RULING_COUNT, name_ballot},
 };
+pub(crate) use self::{deduction::StrikeNotes, effects::EFFECTS};
 use crate::{
     Ballot, BallotFault, Definition, FieldValue, Gate, Round,
     ballot::{is_ballot_id, parse_voter},

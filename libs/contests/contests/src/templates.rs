@@ -24,6 +24,8 @@ pub enum Template {
     OneChoice,
     /// Each voter ticks several choices. Most votes win.
     SeveralChoices,
+    /// Each voter puts the choices in order. An instant runoff finds the winner.
+    Ranked,
     /// Each voter types an answer. Answers that differ only in letter case or spacing are one. Most votes win.
     OpenAnswer,
     /// Each voter gives each choice 1 to 5 stars. The best average wins.
@@ -43,7 +45,7 @@ pub struct TemplateAnswers {
     /// 1 to 256 choices; none for `open-answer`.
     #[serde(default)]
     pub choices: Vec<String>,
-    /// Highest number of choices per ballot, for `several-choices`. By default, all.
+    /// Highest number of choices per ballot, for `several-choices` and `ranked`. By default, all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_choices: Option<usize>,
     /// What identifies a voter. By default, `code` for a jury, and otherwise `device`.
@@ -87,8 +89,9 @@ impl TemplateAnswers {
             ),
             (
                 "max_choices",
-                self.max_choices.is_some() && self.template != Template::SeveralChoices,
-                "several choices",
+                self.max_choices.is_some()
+                    && !matches!(self.template, Template::SeveralChoices | Template::Ranked),
+                "several choices and ranked ones",
             ),
             (
                 "judges",
@@ -157,6 +160,14 @@ impl TemplateAnswers {
             (Template::SeveralChoices, max) => {
                 format!("values: {}, max_choices: {max}", json!(choices))
             }
+            (Template::Ranked, _) => {
+                let limit = self.max_choices.map(|max| format!(", max_choices: {max}"));
+                format!(
+                    "values: {}, ranked: true{}",
+                    json!(choices),
+                    limit.unwrap_or_default()
+                )
+            }
             (Template::OneChoice | Template::Stars | Template::Judges, _) => {
                 format!("values: {}", json!(choices))
             }
@@ -180,7 +191,10 @@ impl TemplateAnswers {
             format!("  {CHOICE_FIELD}: {{type: string, {limits}{ignore_case}}}"),
         ];
         let rating = match self.template {
-            Template::OneChoice | Template::SeveralChoices | Template::OpenAnswer => None,
+            Template::OneChoice
+            | Template::SeveralChoices
+            | Template::Ranked
+            | Template::OpenAnswer => None,
             Template::Stars => Some(("stars", "{type: integer, min: 1, max: 5}")),
             Template::Judges => Some(("score", "{type: decimal, decimals: 1, min: 0, max: 10}")),
         };
@@ -204,6 +218,9 @@ impl TemplateAnswers {
         lines.push(match rating {
             Some((field, _)) => {
                 format!("tallies:\n  average: {{by: [choice], average: {field}{drop_extremes}}}")
+            }
+            None if self.template == Template::Ranked => {
+                "tallies:\n  runoff: {by: [choice], runoff: true}".to_owned()
             }
             None => "tallies:\n  votes: {by: [choice]}".to_owned(),
         });
@@ -231,7 +248,9 @@ impl TemplateAnswers {
 /// Points a problem of the generated file at the answer that caused it.
 pub(crate) fn name_answer(problem: Problem) -> Problem {
     let field = match problem.field.strip_prefix("fields.choice.") {
-        Some(rest) => rest.replace("values", "choices"),
+        Some(rest) => rest
+            .replace("values", "choices")
+            .replace("ranked", "choices"),
         None => problem.field.replace("voters.judges", "judges"),
     };
     Problem {

@@ -133,7 +133,7 @@ fn merge_increments<'a>(entries: impl Iterator<Item = &'a LedgerEntry>) -> HashM
         for (total, amount) in totals.iter_mut().zip(list_totals(entry)) {
             *total = total.saturating_add(amount);
         }
-        for increment in &entry.increments {
+        for increment in entry.list_kept_increments() {
             increment.write_counter_name(&mut name);
             // Older entries may spell one key in several ways.
             let name = normalized(&name);

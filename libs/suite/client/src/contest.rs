@@ -385,7 +385,12 @@ impl Client {
 
         let offset = (ranking.offset + ranking.rows.len()).to_string();
         let round = last.round.to_string();
-        let query = [("tally", tally), ("offset", &offset), ("round", &round)];
+        let period = ranking
+            .period
+            .as_ref()
+            .map(|period| period.from.to_string());
+        let mut query = vec![("tally", tally), ("offset", &offset), ("round", &round)];
+        query.extend(period.as_deref().map(|period| ("period", period)));
         self.standings(&last.contest, &query).await.map(Some)
     }
 

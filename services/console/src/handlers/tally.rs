@@ -25,6 +25,13 @@ pub async fn show_page(
     Query(view): Query<ContestQuery>,
     Query(pairs): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
+    let date = pairs
+        .iter()
+        .find(|(name, _)| name == "period")
+        .map(|(_, date)| date.clone());
+    let mut ranking = vec![("tally", tally.as_str())];
+    ranking.extend(date.as_deref().map(|date| ("period", date)));
+
     let row = pairs
         .iter()
         .find(|(name, _)| name == "row")
@@ -39,24 +46,45 @@ pub async fn show_page(
     }
     let ((_, definition), standings) = tokio::try_join!(
         reader.client.contest_defined(&name),
-        read_rows(&reader.client, &name, &tally, &key, row, asked.page)
+        read_rows(
+            &reader.client,
+            &name,
+            &tally,
+            &ranking,
+            &key,
+            row,
+            asked.page
+        )
     )?;
     let is_hidden = !standings.tallies.contains_key(&tally)
-        || (standings.hidden && definition.has_reveal() && view.layout() != ContestLayout::Private);
+        || (standings.hidden
+            && definition.may_await_reveal()
+            && view.layout() != ContestLayout::Private);
     Ok(match definition.find_tally(&tally).filter(|_| !is_hidden) {
         Some(rules) => {
-            page::tally(&definition, &standings, rules, &key, reader.signed_in()).into_response()
+            // The API has checked it.
+            let date = date.and_then(|date| date.parse().ok());
+            page::tally(
+                &definition,
+                &standings,
+                rules,
+                &key,
+                date,
+                reader.signed_in(),
+            )
+            .into_response()
         }
         None => Redirect::to(&format!("/standings/{}", standings.contest)).into_response(),
     })
 }
 
 /// Reads the rows around a key, or around the row with a number from 1. Without such a row, reads the page
-/// with this number, or else the last one.
+/// with this number, or else the last one. `ranking` has the parameters that select the tally and its period.
 async fn read_rows(
     client: &Client,
     name: &str,
     tally: &str,
+    ranking: &[(&str, &str)],
     key: &[String],
     row: Option<u32>,
     mut number: usize,
@@ -65,7 +93,10 @@ async fn read_rows(
         let [first, top] =
             [offset.saturating_sub(NEIGHBORS), 2 * NEIGHBORS + 1].map(|number| number.to_string());
         let mut standings = client
-            .standings(name, &[("tally", tally), ("offset", &first), ("top", &top)])
+            .standings(
+                name,
+                &[ranking, &[("offset", &first), ("top", &top)]].concat(),
+            )
             .await?;
         if let Some(ranking) = standings.tallies.get_mut(tally)
             && let Some(found) = ranking.rows.get(offset.min(NEIGHBORS))
@@ -80,10 +111,8 @@ async fn read_rows(
     }
     if !key.is_empty() {
         let neighbors = NEIGHBORS.to_string();
-        let query: Vec<_> = [("tally", tally), ("neighbors", &neighbors)]
-            .into_iter()
-            .chain(key.iter().map(|value| ("key", &**value)))
-            .collect();
+        let mut query = [ranking, &[("neighbors", &neighbors)]].concat();
+        query.extend(key.iter().map(|value| ("key", value.as_str())));
         match client.standings(name, &query).await {
             Err(error) if error.has_code("no-row") => {}
             found => return found,
@@ -95,7 +124,7 @@ async fn read_rows(
             .saturating_mul(ROWS_PER_PAGE)
             .min(u32::MAX as usize)
             .to_string();
-        let query = [("tally", tally), ("top", &top), ("offset", &offset)];
+        let query = [ranking, &[("top", &top), ("offset", &offset)]].concat();
         let standings = client.standings(name, &query).await?;
         let last = standings
             .tallies

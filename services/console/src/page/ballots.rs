@@ -286,6 +286,7 @@ fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Html {
 fn format_value(field: &BallotField, value: &Value) -> String {
     match value {
         Value::Null => String::new(),
+        Value::String(text) if field.is_ranked => field.format_order(text),
         Value::String(text) if field.max_choices.is_some() => {
             field.rename_choices(text).replace(CHOICE_SEPARATOR, "; ")
         }

@@ -76,7 +76,7 @@ impl ContestPage {
     /// Before a reveal, that includes the ordinary page, because the organizer's laptop may feed the projector.
     pub(super) fn hides_standings(&self) -> bool {
         let may_be_public = self.layout.is_bare()
-            || (self.layout == ContestLayout::Page && self.definition.has_reveal());
+            || (self.layout == ContestLayout::Page && self.definition.may_await_reveal());
         (may_be_public && self.standings.hidden) || self.standings.is_concealed()
     }
 
@@ -92,7 +92,12 @@ impl ContestPage {
     fn find_tally<'a>(&'a self, rules: &'a Tally) -> Option<TitledTally<'a>> {
         let has_ballots = |ranking: &&Ranking| {
             let has_rows = ranking.rows.iter().any(|row| !row.is_only_listed);
-            self.standings.totals.counted > 0 && (has_rows || !ranking.list_warnings().is_empty())
+            let has_counted = self.standings.totals.counted > 0;
+            // An empty period leads to the earlier ones.
+            let has_remarks = ranking.period.is_some() || !ranking.list_warnings().is_empty();
+            (has_rows && self.standings.has_ballots_for(&rules.name))
+                || (has_counted && has_remarks)
+                || ranking.missing_part.is_some()
         };
         let ranking = self
             .standings

@@ -51,7 +51,9 @@ pub(super) fn render_dashboard(page: &ContestPage) -> Html {
         } @else if page.tallies().next().is_none() {
             p.note.soft { (page.describe_emptiness()) }
         }
-        @if page.board().is_some() {
+        @if page.board().is_some() && !page.definition.has_history() {
+            @if let Some(board) = board { div.panels #board { (render_card(board)) } }
+        } @else if page.board().is_some() {
             div.panels.leading #board {
                 @if let Some(board) = board { (render_card(board)) }
                 (render_course(page, &periods))

@@ -32,7 +32,13 @@ pub(super) fn render_bare_page(contest: &str, frame: &Frame<'_>, live: &Html) ->
 }
 
 pub(super) fn describe_hiding(page: &ContestPage) -> &'static str {
-    if page.definition.has_reveal() {
+    let revealed_from = page.standings.reveal.and_then(|reveal| reveal.shown_from);
+    if !page
+        .definition
+        .hides_standings(page.standings.state, revealed_from)
+    {
+        "The standings are hidden as long as those of a contest that they combine."
+    } else if page.definition.has_reveal() {
         "The standings appear when they are revealed."
     } else if page.definition.hides_standings(ContestState::Closed, None) {
         "The standings are not public."

@@ -46,9 +46,12 @@ impl<'a> MedalTable<'a> {
         let fields: [usize; 2] = tally.rules.by.as_slice().try_into().ok()?;
         let ranking = tally.ranking;
         let empty = match ranking.kind {
-            RankingKind::Count => Some(0),
+            RankingKind::Count | RankingKind::Points(_) => Some(0),
             RankingKind::Sum(_) => None,
-            RankingKind::Average { .. } | RankingKind::Best(_) => return None,
+            RankingKind::Average { .. }
+            | RankingKind::Best(_)
+            | RankingKind::Runoff { .. }
+            | RankingKind::Combined(_) => return None,
         };
         if !ranking.order.is_descending()
             || ranking.rows.len() < ranking.total

@@ -5,7 +5,8 @@ use contests::{
     chart::ChartKind,
     definition::Tally,
     gate::ContestState,
-    standings::{Ranking, RankingRow, RowValue},
+    period::Period,
+    standings::{Ranking, RankingKind, RankingRow, RowValue},
 };
 use document::amounts::format_phrase;
 use maud::{Html, html};
@@ -85,7 +86,7 @@ pub(super) fn find_leader(standings: &Standings) -> Option<Leader> {
     let rows = &standings
         .tallies
         .get(&standings.board)
-        .filter(|_| !standings.hidden && standings.totals.counted > 0)?
+        .filter(|_| !standings.hidden && standings.has_ballots_for(&standings.board))?
         .rows;
     let mut first = rows.iter().filter(|row| row.place == Some(1));
     Some(Leader {
@@ -138,7 +139,10 @@ impl TitledTally<'_> {
 
     /// Returns what the title does not say. May be empty.
     pub(super) fn describe(&self) -> String {
-        self.definition.explain_tally(self.rules)
+        let mut notes = Vec::from_iter(self.ranking.period.as_ref().map(Period::describe));
+        notes.push(self.definition.explain_tally(self.rules));
+        notes.retain(|note| !note.is_empty());
+        notes.join(" · ")
     }
 
     /// Renders why the ranking may differ from a recount, if it may.
@@ -174,21 +178,31 @@ pub(super) fn render_table(
     let found = ranking
         .found
         .and_then(|found| found.offset.checked_sub(ranking.offset));
+    let columns = definition.caption_columns(rules, ranking);
+    let has_value = !matches!(ranking.kind, RankingKind::Runoff { .. });
+
     html! {
         div.scroll tabindex="0" role="region" aria-label=(tally.title()) #{ "table-" (rules.name) } {
-            table.ranking[ranking.by.len() > 1 && ranking.then.is_empty()] role="table" {
+            table.ranking[ranking.by.len() > 1 && columns.is_empty()] role="table" {
                 @if let Some(caption) = caption { caption { (caption) } }
                 thead role="rowgroup" {
                     tr role="row" {
                         th.number scope="col" role="columnheader" { "Place" }
                         @for field in &ranking.by { th scope="col" role="columnheader" { (definition.caption_field(field)) } }
-                        th.number scope="col" role="columnheader" { (definition.caption_values(rules)) }
+                        @if has_value { th.number scope="col" role="columnheader" { (definition.caption_values(rules)) } }
                         @if ranking.kind.has_score_counts() { th.number scope="col" role="columnheader" { "Scores" } }
-                        @for later in definition.list_tie_breakers(rules) { th.number scope="col" role="columnheader" { (later.caption()) } }
+                        @for column in &columns { th.number scope="col" role="columnheader" { (column) } }
                     }
                 }
                 tbody role="rowgroup" {
                     @for (position, row) in rows.iter().enumerate() { (render_row(tally, row, found == Some(position))) }
+                    @if let RankingKind::Runoff { exhausted } = &ranking.kind && exhausted.iter().any(|ballots| *ballots > 0) {
+                        tr.soft role="row" {
+                            td role="cell" {}
+                            th.message scope="row" role="rowheader" { "No choice left" }
+                            @for ballots in exhausted { td.number role="cell" { (format_number(*ballots)) } }
+                        }
+                    }
                 }
             }
         }
@@ -203,9 +217,25 @@ fn render_row(tally: TitledTally<'_>, row: &RankingRow, is_found: bool) -> Html 
                 @if position == 0 { th.message scope="row" role="rowheader" { (render_swatch(tally.choose_color(&row.key))) (name_value(value)) } }
                 @else { td.message role="cell" { (name_value(value)) } }
             }
-            td.number role="cell" { (format_value(row.value.as_ref())) }
-            @if tally.ranking.kind.has_score_counts() { td.number.scores role="cell" { (format_number(row.count_scores())) } }
-            @for value in &row.then { td.number role="cell" { (format_value(value.as_ref())) } }
+            @if let RankingKind::Runoff { exhausted } = &tally.ranking.kind {
+                (render_rounds(row, exhausted.len()))
+            } @else {
+                td.number role="cell" { (format_value(row.value.as_ref())) }
+                @if tally.ranking.kind.has_score_counts() { td.number.scores role="cell" { (format_number(row.count_scores())) } }
+                @for value in &row.columns { td.number role="cell" { (format_value(value.as_ref())) } }
+            }
+        }
+    }
+}
+
+/// Renders the votes of a row in each round of a runoff. A row without ballots is in only the first.
+fn render_rounds(row: &RankingRow, rounds: usize) -> Html {
+    let last = row.columns.len().saturating_sub(1);
+    html! {
+        @for round in 0..rounds {
+            @if round < last { td.number role="cell" { (format_value(row.find_column(round))) } }
+            @else if round == last { td.number role="cell" { strong { (format_value(row.value.as_ref())) } } }
+            @else { td.number.soft role="cell" { @if round == last + 1 { "out" } } }
         }
     }
 }

@@ -263,6 +263,7 @@ impl ActiveContests {
 
             let (revision, notes) = match definition {
                 Some(sent) => {
+                    self.check_parts(sent, &tenant, &known).await?;
                     let (revision, notes) =
                         Box::pin(self.store_definition(&records, sent, &known, change)).await?;
                     (Some(revision), notes)
@@ -367,6 +368,37 @@ impl ActiveContests {
         }
 
         Ok(tenant)
+    }
+
+    /// Fails if a definition combines a tally that the tenant's other contests lack, or that cannot count.
+    async fn check_parts(
+        &self,
+        definition: &Definition,
+        tenant: &TenantName,
+        known: &Catalog,
+    ) -> Result<(), HttpError> {
+        let mut others = Vec::new();
+        for name in definition.list_part_contests() {
+            let records = self.records.in_edition(known.find_edition(name));
+            if let Some(other) = known
+                .by_name
+                .get(name)
+                .filter(|other| other.tenant == *tenant && !other.is_orphaned)
+                && let Some(revision) = other
+                    .revision
+                    .or(records.read_current_revision(name).await?)
+            {
+                others.extend(records.read_definition(name, revision).await?);
+            }
+        }
+
+        let problems = definition
+            .check_other_parts(|name| others.iter().find(|other| other.name == name), true);
+        if problems.is_empty() {
+            Ok(())
+        } else {
+            Err(refuse_contest(problems))
+        }
     }
 
     /// Stores a definition with the edits that it must keep, without putting it in force. Returns its revision, and

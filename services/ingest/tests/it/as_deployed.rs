@@ -20,6 +20,7 @@ mod late_tallies;
 mod losses;
 mod platform;
 mod poison;
+mod rankings;
 mod records;
 mod rescale;
 mod survival;

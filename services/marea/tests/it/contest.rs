@@ -13,6 +13,7 @@ mod lost_journal;
 mod misspelled;
 mod organize;
 mod privacy;
+mod rankings;
 mod recount;
 mod saved;
 mod standings;

@@ -1,7 +1,7 @@
 //! Adds to a ledger entry what its rulings strike or restore, in a contest without corrections.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, HashMap},
     time::Duration,
 };
 
@@ -133,7 +133,7 @@ impl BatchCounter {
 
         let mut bytes = count_key_bytes(&entry.increments) + count_key_bytes(&increments);
         let (definitions, contest) = (&self.definitions, &entry.contest);
-        for (batch, mut rows) in by_batch {
+        for (batch, rows) in by_batch {
             let stored = self.stores.ballots.find_entry(contest, batch).await?;
             let mut known = stored.iter().chain(unwritten.iter().flatten());
             let Some(counted) = known.find(|other| other.batch == batch) else {
@@ -148,14 +148,15 @@ impl BatchCounter {
             let Some(definition) = definition.await? else {
                 continue;
             };
-            let all = self
-                .read_batch_if_needed(&definition, counted, &mut rows)
+            let (all, rows) = self
+                .read_batch_if_needed(&definition, counted, rows)
                 .await?;
             let mut counted = CountedBatch::new(&definition, counted, &all);
 
-            for row in &rows {
+            for (position, row) in &rows {
                 let name = name_logged_ballot(row);
-                let effects = counted.list_effects(&name, &order_values(&definition, row));
+                let effects =
+                    counted.list_effects(&name, *position, &order_values(&definition, row));
                 bytes += count_key_bytes(&effects);
                 increments.extend(effects.into_iter().chain([ruling.mark(name)]));
                 if bytes > MAX_ENTRY_BYTES {
@@ -172,28 +173,42 @@ impl BatchCounter {
         Ok(())
     }
 
-    /// Returns the values of all counted ballots of a batch, if best values need them. Drops those of `rows` that cannot
-    /// be struck: `retention` has deleted their batch since the search.
+    /// Returns the values of all counted ballots of a batch, if best values or ties need them, and `rows` with their positions
+    /// among these. Drops the rows that cannot be struck: `retention` has deleted their batch since the search.
     async fn read_batch_if_needed(
         &self,
         definition: &Definition,
         entry: &LedgerEntry,
-        rows: &mut Vec<LoggedBallot>,
-    ) -> Result<Vec<Vec<FieldValue<'static>>>, StoreError> {
+        rows: Vec<LoggedBallot>,
+    ) -> Result<(Vec<Vec<FieldValue<'static>>>, Vec<(usize, LoggedBallot)>), StoreError> {
         if !CountedBatch::needs_ballots(definition) {
-            return Ok(vec![]);
+            return Ok((vec![], rows.into_iter().enumerate().collect()));
         }
 
         let log = &self.stores.ballots;
         let mut all = log.read_counted(&entry.contest, &[entry]).await?;
 
-        let is_whole = all.len() as u64 == entry.counted;
-        let ids: HashSet<_> = all.iter().map(|row| (&row.tenant, &row.id)).collect();
-        rows.retain(|row| is_whole && ids.contains(&(&row.tenant, &row.id)));
-
+        if all.len() as u64 != entry.counted {
+            return Ok((vec![], vec![]));
+        }
         all.retain(|row| Ruling::of_tenant(&row.tenant).is_none());
-        Ok(Vec::from_iter(
-            all.iter().map(|row| order_values(definition, row)),
+
+        let positions: HashMap<_, _> = all
+            .iter()
+            .map(|row| (&row.tenant, &row.id))
+            .zip(0..)
+            .collect();
+        let mut found = Vec::new();
+        for row in rows {
+            if let Some(position) = positions.get(&(&row.tenant, &row.id)).copied() {
+                found.push((position, row));
+            }
+        }
+        Ok((
+            all.iter()
+                .map(|row| order_values(definition, row))
+                .collect(),
+            found,
         ))
     }
 }

@@ -14,7 +14,7 @@ use super::{
     public_contest::{find_public_contest, show_outage},
     receipts::{show_receipt, show_sheet},
 };
-use crate::TallyService;
+use crate::{TallyService, rankings::WantedRankings};
 
 /// Route of the part of a screen that changes.
 const LIVE_ROUTE: &str = "/screen/{contest}/live";
@@ -38,15 +38,21 @@ async fn show_screen(
 ) -> Result<Page, Page> {
     let texts = Texts::for_request(&headers);
     let contest = find_public_contest(&tally.definitions, &name, texts).await?;
-    let data = tally.standings.read_standings_data(&contest).await;
+    let (definition, gate) = (&contest.definition, &contest.gate);
+    let board = Some(definition.tallies[definition.board].name.as_str());
+
+    let wanted = WantedRankings {
+        tally: board,
+        period: None,
+    };
+    let data = tally.standings.read_rankings(&contest, wanted).await;
     let data = data.map_err(|error| {
         tracing::debug!(%error, contest = name, "could not read the standings for a screen");
         show_outage(texts)
     })?;
 
-    let (definition, gate) = (&contest.definition, &contest.gate);
     let filter = StandingsFilter {
-        tally: Some(&definition.tallies[definition.board].name),
+        tally: board,
         top: Some(Screen::MAX_ROWS),
         ..StandingsFilter::default()
     };

@@ -101,7 +101,7 @@ async fn summarize(
         title: definition.title.clone(),
         kind: definition.kind,
         state: contest.find_state(),
-        r#final: standings.is_known_final(contest).await,
+        r#final: standings.is_known_final_with_parts(contest).await,
         revision: definition.revision().to_string(),
         owner: organized.map(|contest| contest.tenant.clone()),
     }

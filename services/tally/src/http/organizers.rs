@@ -24,7 +24,7 @@ use super::{
     RoundQuery, STILL_COUNTING, access::find_readable, contests::read_audit, find_managed,
     select_round,
 };
-use crate::{StoreError, TallyService, definitions::CurrentContest};
+use crate::{StoreError, TallyService, definitions::CurrentContest, rankings::WantedRankings};
 
 /// Show the progress of a jury
 ///
@@ -90,14 +90,23 @@ pub async fn put_reveal(
     let NumberedGate { number, gate } = records.read_revealed_gate(&contest.definition).await?;
     let withdrawn = contest.gate.withdrawn;
     contest.gate = Gate { withdrawn, ..gate };
-    let mut data = tally.standings.read_standings_data(&contest).await?;
+    let mut data = tally
+        .standings
+        .read_rankings(&contest, WantedRankings::default())
+        .await?;
+    if let Some(part) = data.find_hidden_part() {
+        let detail = format!(
+            "nothing can be revealed, because `{name}` combines the hidden standings of `{part}`; show those first"
+        );
+        return Err(HttpError::conflict("no-reveal", detail));
+    }
 
     let filter = StandingsFilter {
         top: Some(1),
         ..StandingsFilter::default()
     };
     let Some(before) = data.rank(filter).reveal else {
-        let reason = if data.definition.has_reveal() {
+        let reason = if contest.definition.has_reveal() {
             "is not closed"
         } else {
             "lacks `audience.reveal`"
@@ -105,13 +114,18 @@ pub async fn put_reveal(
         let detail = format!("nothing can be revealed, because `{name}` {reason}");
         return Err(HttpError::conflict("no-reveal", detail));
     };
-    if before.shown_from.is_none() && !data.is_final {
-        let detail = match data.status.lost {
-            lost if lost > 0 && !data.status.loss_accepted => {
+    let own = &data.own.data;
+    if before.shown_from.is_none() && !(own.is_final && data.are_parts_final()) {
+        let detail = match own.status.lost {
+            lost if lost > 0 && !own.status.loss_accepted => {
                 format!("{}; accept the loss first", describe_loss(lost))
             }
             _ if !data.rank(filter).cut.is_empty() => {
                 "a ranking lacks rows; raise `max_keys`, or accept the loss first".to_owned()
+            }
+            _ if !data.are_parts_final() => {
+                "a part of a combined ranking is missing or not final; close its contest first"
+                    .to_owned()
             }
             _ => STILL_COUNTING.to_owned(),
         };
@@ -127,7 +141,9 @@ pub async fn put_reveal(
     };
 
     let place = command.place.unwrap_or(next).min(next);
-    records.put_reveal(&data.definition, number, place).await?;
+    records
+        .put_reveal(&contest.definition, number, place)
+        .await?;
     definitions.forget_current(&name);
 
     if before.shown_from.is_none() {
@@ -138,7 +154,7 @@ pub async fn put_reveal(
             .await;
     }
 
-    data.status.revealed_from = Some(place);
+    data.own.data.status.revealed_from = Some(place);
     Ok(Json(data.rank(filter).reveal.unwrap_or(before)))
 }
 

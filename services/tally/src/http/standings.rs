@@ -39,7 +39,8 @@ use super::{
 use crate::{
     TallyService,
     history::Histories,
-    standings::{StandingsData, StandingsReader, StandingsSource},
+    rankings::{RankingsData, RankingsSource, WantedRankings},
+    standings::StandingsReader,
 };
 
 const MAX_CACHED_STANDINGS: usize = 256;
@@ -61,6 +62,7 @@ struct StandingsRequest {
 ///
 /// Ranks the rows of each tally by value, highest first unless the tally has `order: ascending`. Equal values share a rank (1, 2, 2, 4) and are ordered by key,
 /// unless the tallies in `then` break the tie. `offset` and `top` select a page, and `key` one row with its neighbors.
+/// A tally with a `period` shows the current one, and after the close the last one with a ballot.
 /// Clients that accept `text/event-stream` get server-sent events: one event `standings` per change.
 ///
 /// While the standings are hidden, other tenants than the contest's get only the totals, and no tallies.
@@ -142,7 +144,7 @@ pub struct StandingsCache {
 
 struct CachedStandings {
     /// Data that they were made from.
-    source: StandingsSource,
+    source: RankingsSource,
     is_concealed: bool,
     body: Arc<EncodedStandings>,
 }
@@ -159,7 +161,7 @@ impl StandingsCache {
     /// Frees the memory of the standings whose rounds `keep` does not select.
     pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
         let mut all = self.by_request.lock();
-        all.retain(|_, cached| keep(&cached.source.log_name));
+        all.retain(|_, cached| keep(&cached.source.rounds[0].log_name));
     }
 
     async fn encode_standings(
@@ -174,11 +176,18 @@ impl StandingsCache {
         let (round, is_concealed) = request.role.select_round(current, part.round)?;
         let filter = part.to_filter(&round.definition)?;
 
-        let mut data = self.reader.read_standings_data(&round).await?;
+        let wanted = WantedRankings {
+            tally: filter.tally,
+            period: part.period,
+        };
+        let mut data = self.reader.read_rankings(&round, wanted).await?;
+        let is_concealed =
+            is_concealed || (request.role == Role::Reader && data.find_hidden_part().is_some());
         if part.history && !is_concealed {
-            data.history = self
+            let own = &mut data.own.data;
+            own.history = self
                 .histories
-                .find_history(&data.log_name, &round.definition);
+                .find_history(&own.log_name, &round.definition);
         }
 
         let cache = &self.by_request;
@@ -209,7 +218,7 @@ impl StandingsCache {
 
 impl EncodedStandings {
     fn new(
-        data: &StandingsData,
+        data: &RankingsData,
         filter: StandingsFilter<'_>,
         is_concealed: bool,
     ) -> Result<Self, HttpError> {
@@ -228,7 +237,7 @@ impl EncodedStandings {
         let standings = StandingsWithHistory {
             standings,
             warning,
-            history: data.history.as_deref().cloned(),
+            history: data.own.data.history.as_deref().cloned(),
         };
         let json = serde_json::to_vec(&standings).expect("standings have string keys only");
         drop(standings);
@@ -241,7 +250,7 @@ impl EncodedStandings {
             json: event.slice(head.len()..head.len() + json.len()),
             event,
             tag,
-            took: data.took + began.elapsed(),
+            took: data.own.data.took + began.elapsed(),
         })
     }
 }

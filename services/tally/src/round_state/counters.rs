@@ -8,7 +8,10 @@ use std::{
 use contests::{
     ContestRevision, Definition, Standings,
     catch_up::Coverage,
-    standings::{Counts, RankingIndex, Rankings, StandingsFilter, StandingsStatus},
+    standings::{
+        Counts, RankingIndex, RankingInputs, Rankings, RoundSource, StandingsFilter,
+        StandingsStatus, TimedCounters,
+    },
 };
 use counters::CounterCopy;
 use parking_lot::Mutex;
@@ -35,15 +38,20 @@ pub(crate) struct ContestCounters {
 pub(crate) struct SharedRankings(Rankings<Arc<Definition>, Arc<Counts>>);
 
 impl SharedRankings {
-    pub(crate) fn counts(&self) -> &Counts {
-        self.0.counts()
+    /// See [`Rankings::to_source`].
+    pub(crate) fn to_source<'a>(&'a self, timed: &'a [Arc<TimedCounters>]) -> RoundSource<'a> {
+        self.0.to_source(timed)
     }
 
-    /// See [`Rankings::select`].
-    pub(crate) fn select(&self, status: StandingsStatus, filter: StandingsFilter<'_>) -> Standings {
-        run_sort(self.counts().counters.len(), || {
-            self.0.select(status, filter)
-        })
+    /// See [`Rankings::select_with`].
+    pub(crate) fn select(
+        &self,
+        status: StandingsStatus,
+        filter: StandingsFilter<'_>,
+        inputs: &RankingInputs<'_>,
+    ) -> Standings {
+        let counters = self.0.counts().counters.len() + inputs.count_counters();
+        run_sort(counters, || self.0.select_with(status, filter, inputs))
     }
 }
 

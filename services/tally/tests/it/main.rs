@@ -17,6 +17,7 @@ mod killed_processes;
 mod late_tallies;
 mod lost_batches;
 mod missing_settings;
+mod periods;
 mod queues;
 mod quiet_contests;
 mod rebuilds;

@@ -1,16 +1,16 @@
 //! Finds the field that a column of a table, or a key of a JSON object, holds.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, sync::Arc};
 
 use client::Contest;
 use contests::{
     Definition, decimal,
-    definition::{COMMON_FIELDS, FieldType, find_label},
+    definition::{BallotField, COMMON_FIELDS, FieldType, find_label},
 };
 use document::csv::normalize_name;
 use serde_json::Value;
 
-use super::{Fields, exported::ExportColumn};
+use super::{Fields, exported::ExportColumn, places::PlaceColumn};
 use crate::options::DecimalMark;
 
 /// Names that pandas and R give a column of row numbers when they read it.
@@ -21,12 +21,24 @@ const ROW_NUMBER_NAMES: [&str; 2] = ["Unnamed: 0", "...1"];
 pub enum Column {
     /// Holds this field.
     Field(String),
+    /// Holds one place of a ranked field.
+    Place(PlaceColumn),
     /// Is skipped, as the user asked.
     Ignored,
     /// Says how a row of an export counts.
     Export(ExportColumn),
     /// Has no name, such as the empty columns that spreadsheets add at the end.
     Unnamed,
+}
+
+impl Column {
+    /// Returns the field that the column holds, or holds a place of.
+    pub fn find_field(&self) -> Option<&str> {
+        match self {
+            Self::Field(name) | Self::Place(PlaceColumn { field: name, .. }) => Some(name),
+            Self::Ignored | Self::Export(_) | Self::Unnamed => None,
+        }
+    }
 }
 
 /// Columns that a file may have.
@@ -64,8 +76,17 @@ impl ExpectedColumns<'_> {
             .collect();
         let are_known = !labels.is_empty();
         labels.extend(COMMON_FIELDS.map(|name| (name.to_owned(), None)));
+        let fields = self
+            .definition()
+            .map(|definition| definition.fields)
+            .unwrap_or_default();
         ColumnNames {
             labels,
+            ranked: fields
+                .into_iter()
+                .filter(|field| field.is_ranked)
+                .map(Arc::new)
+                .collect(),
             are_known,
             ignored: self
                 .ignored
@@ -113,7 +134,7 @@ impl ExpectedColumns<'_> {
         let is_held = |name: &str| {
             columns
                 .iter()
-                .any(|column| matches!(column, Column::Field(held) if held == name))
+                .any(|column| column.find_field() == Some(name))
         };
         required
             .filter(|name| !is_held(name))
@@ -126,6 +147,8 @@ impl ExpectedColumns<'_> {
 pub struct ColumnNames {
     /// Name and title of each field, followed by `id` and `voter`.
     labels: Vec<(String, Option<String>)>,
+    /// Fields that may have one column per place.
+    ranked: Vec<Arc<BallotField>>,
     /// False without a contest.
     pub are_known: bool,
     /// Normalized names of the columns to skip.
@@ -161,6 +184,11 @@ impl ColumnNames {
         if found.is_none() && ROW_NUMBER_NAMES.contains(&name) {
             return Column::Ignored;
         }
+        if found.is_none()
+            && let Some(place) = PlaceColumn::find(name, &self.ranked)
+        {
+            return Column::Place(place);
+        }
         Column::Field(found.map_or(name, |(name, _)| name).to_owned())
     }
 
@@ -176,7 +204,7 @@ impl ColumnNames {
         for (key, value) in object {
             let name = match self.find_column(&key) {
                 Column::Field(name) => name,
-                Column::Unnamed | Column::Export(_) => key,
+                Column::Unnamed | Column::Export(_) | Column::Place(_) => key,
                 Column::Ignored => continue,
             };
             if renamed.contains_key(&name) {

@@ -13,6 +13,7 @@ use self::failures::{duplicate_column, missing_heading, unknown_columns};
 use super::{
     columns::{Column, ColumnNames, ExpectedColumns},
     exported::find_export_columns,
+    places::find_misnumbered,
     text::TextFile,
     unreadable,
 };
@@ -87,6 +88,14 @@ impl Heading {
         while next()?.is_some_and(|row| row.line < best.row.line) {}
         if let Some((first, second)) = best.duplicate_field() {
             return Err(duplicate_column(&name.to_string(), first, second));
+        }
+        if let Some(field) = find_misnumbered(&best.columns) {
+            let message = format!(
+                "in {name}, the columns of `{field}` are not its places from 1 on, each once"
+            );
+            return Err(Failure::usage(message).hint(format_args!(
+                "call them `{field} 1`, `{field} 2` and so on, best first, or give it one column with `;` between the choices"
+            )));
         }
         let missing = expected.list_missing_fields(&best.columns);
         let unknown = best.list_unknown(&names);
@@ -248,7 +257,7 @@ impl HeadingCandidate {
         let text = String::from_utf8_lossy(&row.text);
         let is_known = |column: &&Column| match column {
             Column::Field(name) => !expected.are_known || expected.is_field(name),
-            Column::Ignored | Column::Export(_) => true,
+            Column::Ignored | Column::Export(_) | Column::Place(_) => true,
             Column::Unnamed => false,
         };
         let readings = separators.iter().map(|separator| {
@@ -305,7 +314,7 @@ impl HeadingCandidate {
             let position = self
                 .columns
                 .iter()
-                .position(|column| matches!(column, Column::Field(own) if own == name));
+                .position(|column| column.find_field() == Some(name));
             position
                 .and_then(|position| cells.get(position))
                 .map_or("", String::as_str)

@@ -19,6 +19,7 @@ use super::{
     exported::ExportReader,
     heading::Heading,
     notation::Notations,
+    places::{PlaceColumn, find_misnumbered},
     text::{TextFile, TextReader},
     unreadable,
 };
@@ -139,11 +140,37 @@ impl Records {
         let Source::Table(_, heading) = &self.source else {
             return vec![];
         };
-        let names = heading.columns.iter().filter_map(|column| match column {
-            Column::Field(name) => Some(name.as_str()),
-            _ => None,
-        });
-        names.collect()
+        heading
+            .columns
+            .iter()
+            .filter_map(Column::find_field)
+            .collect()
+    }
+
+    /// Reads the columns of a table without a contest as one ranked field, if several are called like `1st choice`.
+    pub fn join_places(&mut self) {
+        let Source::Table(_, heading) = &mut self.source else {
+            return;
+        };
+
+        let mut columns = heading.columns.clone();
+        let mut places = 0;
+        for column in &mut columns {
+            if let Some(place) = column.find_field().and_then(PlaceColumn::guess) {
+                *column = Column::Place(place);
+                places += 1;
+            }
+        }
+        if places > 1 && find_misnumbered(&columns).is_none() {
+            heading.columns = columns;
+        }
+    }
+
+    /// Returns true if a table has one column per place of this field.
+    pub fn has_places_of(&self, field: &str) -> bool {
+        let is_place =
+            |column: &Column| matches!(column, Column::Place(place) if place.field == field);
+        matches!(&self.source, Source::Table(_, heading) if heading.columns.iter().any(is_place))
     }
 
     /// Returns true if the first column of a table has no name, so that numbers in it are skipped.
@@ -319,6 +346,11 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
         match heading.columns.get(at) {
             Some(Column::Field(name)) => {
                 fields.insert(name.clone(), cell.into());
+            }
+            Some(Column::Place(column)) => {
+                if let Err(problem) = column.add_cell(&mut fields, &cell) {
+                    return Some(Err(problem));
+                }
             }
             Some(Column::Export(column)) => {
                 if let Err(problem) = column.add_cell(&mut exported, cell) {

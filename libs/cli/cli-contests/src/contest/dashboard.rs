@@ -1,12 +1,14 @@
 //! `contest dashboard`: prints a Grafana dashboard with the standings of one contest. It has no variables, because
 //! Grafana cannot share dashboards that have them. `.ci/dashboards` runs its queries.
 
+use std::collections::HashSet;
+
 use cli_base::{CommandResult, ui::Ui};
 use client::Client;
 use contests::{
     Definition,
     chart::format_color,
-    definition::{Measure, Tally},
+    definition::{Measure, Method, PartYield, Tally},
     standings::AVERAGE_DECIMALS,
 };
 use ring::digest::{SHA256, digest};
@@ -38,8 +40,8 @@ struct PanelColumn {
     heading: String,
     /// `string` or `number`.
     value_type: &'static str,
-    /// Number of decimals to show.
-    decimals: u8,
+    /// Number of decimals to show; `None` shows as many as a value has.
+    decimals: Option<u8>,
     /// Texts or colors by value.
     mappings: Option<Value>,
 }
@@ -50,7 +52,7 @@ impl PanelColumn {
             selector: selector.to_owned(),
             heading: heading.to_owned(),
             value_type,
-            decimals: 0,
+            decimals: Some(0),
             mappings: None,
         }
     }
@@ -126,7 +128,7 @@ fn place_tally(index: usize) -> Value {
 }
 
 fn build_summary_panel(definition: &Definition) -> Value {
-    let columns = [
+    let mut columns = vec![
         PanelColumn::new(
             "totals.counted",
             &format!("Counted {}", definition.kind),
@@ -136,6 +138,18 @@ fn build_summary_panel(definition: &Definition) -> Value {
         PanelColumn::new("final", "Final", "string"),
         PanelColumn::new("warning", "Warning", "string"),
     ];
+    let mut lengths = HashSet::new();
+    for tally in &definition.tallies {
+        if let Some(length) = tally.period.filter(|length| lengths.insert(*length)) {
+            let selector = format!("tallies.{}.period.label", tally.name);
+            columns.push(PanelColumn::new(
+                &selector,
+                &format!("Shown {}", length.as_str()),
+                "string",
+            ));
+        }
+    }
+
     let mut panel = build_panel(
         &format!("/contests/{}/standings?top=1", definition.name),
         "",
@@ -156,8 +170,12 @@ fn build_summary_panel(definition: &Definition) -> Value {
 
 /// Returns a bar chart if the longest bar is the winner's, and has one label. Otherwise returns a table with places.
 fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
-    let is_plain =
-        tally.then.is_empty() && tally.min_ballots.is_none() && !has_times(definition, tally);
+    let has_columns =
+        !tally.then.is_empty() || tally.is_combined() || tally.method == Method::Runoff;
+    let is_plain = !has_columns
+        && !tally.first_wins_ties
+        && tally.min_ballots.is_none()
+        && !has_times(definition, tally);
     let is_chart = tally.by.len() == 1 && is_plain && tally.order.is_descending();
     let mut columns = Vec::new();
     if !is_chart {
@@ -193,6 +211,19 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
             &later.caption(),
         ));
     }
+    for (position, part) in tally.parts().iter().enumerate() {
+        columns.push(build_value_column(
+            definition,
+            tally,
+            &format!("parts.{position}."),
+            &part.caption(),
+        ));
+    }
+    if tally.method == Method::Runoff {
+        columns.push(PanelColumn::new("rounds.0", "First choices", "number"));
+        columns.push(PanelColumn::new("rounds.#", "Last round", "number"));
+    }
+
     let url = format!(
         "/contests/{}/standings?tally={}&top={MAX_PANEL_ROWS}",
         definition.name, tally.name
@@ -233,6 +264,10 @@ fn map_colors(definition: &Definition, field: usize) -> Option<Value> {
 }
 
 fn has_times(definition: &Definition, tally: &Tally) -> bool {
+    if let Some(Ok((_, part))) = definition.find_parts(tally, |_| None).first() {
+        return tally.parts()[0].yields == PartYield::Value
+            && has_times(definition, &definition.tallies[*part]);
+    }
     tally
         .measure
         .field()
@@ -261,14 +296,14 @@ fn build_value_column(
         .map_or(0, |field| definition.fields[field].decimals)
         + more_decimals;
     PanelColumn {
-        decimals,
+        decimals: (!tally.is_combined()).then_some(decimals),
         ..PanelColumn::new(&format!("{prefix}value"), heading, "number")
     }
 }
 
-/// The plugin sorts columns by name and merges those with equal names. A panel has at most ten.
+/// The plugin sorts columns by name and merges those with equal names. A panel has at most 16.
 fn name_column(index: usize) -> String {
-    format!("column {index}")
+    format!("column {index:x}")
 }
 
 /// Returns the query of a panel, and the headings of its columns.
@@ -281,7 +316,8 @@ fn build_panel(url: &str, root_selector: &str, columns: &[PanelColumn]) -> Value
             .push(json!({ "selector": column.selector, "text": name, "type": column.value_type }));
         let mut properties = vec![json!({ "id": "displayName", "value": column.heading })];
         properties.extend(
-            (column.decimals > 0).then(|| json!({ "id": "decimals", "value": column.decimals })),
+            (column.decimals != Some(0))
+                .then(|| json!({ "id": "decimals", "value": column.decimals })),
         );
         let mappings = column
             .mappings

@@ -126,7 +126,18 @@ pub fn check(files: &[PathBuf], ui: &mut Ui) -> CommandResult {
             .hint("give a contest file or a folder of them; `{marea} contest init NAME` writes one")
     })?;
     let mut problems = sources.problems.clone();
-    problems.extend(sources.files.iter().flat_map(find_problems));
+    let definitions = Vec::from_iter(
+        sources
+            .files
+            .iter()
+            .filter_map(|file| Definition::parse(&file.content).ok()),
+    );
+    problems.extend(
+        sources
+            .files
+            .iter()
+            .flat_map(|file| find_problems(file, &definitions)),
+    );
     let problems: Vec<Problem> = problems.into_iter().map(|p| sources.locate(p)).collect();
     let ok = !problems.iter().any(Problem::is_error);
     let files = sources.files.len() + sources.problems.len();
@@ -136,8 +147,9 @@ pub fn check(files: &[PathBuf], ui: &mut Ui) -> CommandResult {
     if ok { Ok(()) } else { Err(Failure::reported()) }
 }
 
-/// Returns the errors and warnings about a file, which must be named after its contest.
-fn find_problems(file: &SourceFile) -> Vec<Problem> {
+/// Returns the errors and warnings about a file, which must be named after its contest. Its parts in other contests are
+/// checked if these are among `all`.
+fn find_problems(file: &SourceFile, all: &[Definition]) -> Vec<Problem> {
     let named = |problem: Problem| Problem {
         file: file.name.clone(),
         ..problem
@@ -162,7 +174,14 @@ fn find_problems(file: &SourceFile) -> Vec<Problem> {
         );
         Problem::error("file_name", message).at("name")
     });
-    misnamed.into_iter().chain(warnings).map(named).collect()
+    let in_parts =
+        definition.check_other_parts(|name| all.iter().find(|other| other.name == name), false);
+    misnamed
+        .into_iter()
+        .chain(warnings)
+        .chain(in_parts)
+        .map(named)
+        .collect()
 }
 
 /// Returns true if the file has an object of Kubernetes.

@@ -104,7 +104,8 @@ pub fn fit_contest(
         ignored: &reading.ignored_columns,
         decimal_mark: reading.decimal_mark,
     };
-    let records = Records::open(&file, format, &expected)?;
+    let mut records = Records::open(&file, format, &expected)?;
+    records.join_places();
     records.report_title(&file);
     if records.has_row_numbers() {
         report!("note: the first column has no name; row numbers in it are skipped");

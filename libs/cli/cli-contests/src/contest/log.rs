@@ -10,6 +10,7 @@ use client::{Client, HIDDEN_PARAMETER, ROUND_PARAMETER, name_field_filter};
 use contests::{
     Definition, Round,
     export::{BallotTable, CURRENT, CsvWriter, ExportCheck, REMOVED},
+    period::PeriodDate,
 };
 use document::csv::csv_line;
 use pages::Pages;
@@ -42,6 +43,7 @@ pub async fn log(client: &Client, options: &BallotLogOptions, ui: &mut Ui) -> Co
         let Some(definition) = &definition else {
             return print_csv(&mut pages, None, escapes_formulas, ui).await;
         };
+        pages.is_oldest_first = definition.ranks_by_order();
         return print_ballot_table(pages, definition, escapes_formulas, ui).await;
     }
     let mut printer = new_printer(definition.as_ref());
@@ -142,6 +144,9 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
     let escapes_formulas = choose_escaping(options.formulas, options.format == FileFormat::Csv)?;
     let mut definition = read_definition(client, &options.contest).await?;
     let mut parameters = select_round(options.round);
+    if let Some(date) = options.period {
+        parameters.extend(select_period(definition.as_ref(), date)?);
+    }
     if options.with_hidden {
         parameters.push((HIDDEN_PARAMETER.to_owned(), true.to_string()));
         let secret = || {
@@ -158,6 +163,7 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
 
     let mut pages = Pages::new(client, &options.contest, parameters, usize::MAX);
     pages.is_secret = definition.as_ref().is_some_and(Definition::is_secret);
+    pages.is_oldest_first = definition.as_ref().is_some_and(Definition::ranks_by_order);
     pages.check = definition.as_ref().map(ExportCheck::new);
 
     match options.format {
@@ -193,6 +199,27 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
         }
     }
     Ok(())
+}
+
+/// Returns the parameters that select the ballots of a period.
+fn select_period(
+    definition: Option<&Definition>,
+    date: PeriodDate,
+) -> Result<[(String, String); 2], Failure> {
+    let found = definition.and_then(|definition| {
+        let length = definition
+            .tallies
+            .iter()
+            .filter_map(|tally| tally.period)
+            .min()?;
+        (!definition.is_secret())
+            .then(|| definition.find_period(length, definition.resolve_date(date)))
+    });
+    let period = found.ok_or_else(|| {
+        Failure::usage("--period needs a contest that has a tally with a `period`, and whose ballots are not secret")
+    })?;
+    Ok([("since", period.from), ("until", period.to)]
+        .map(|(name, time)| (name.to_owned(), time.to_string())))
 }
 
 /// Returns the columns of an export. Renames and removals add some.

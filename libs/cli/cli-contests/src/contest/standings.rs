@@ -41,9 +41,11 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
         .then_some(("top", top.as_str()));
     let tally = options.tally.as_deref().map(|tally| ("tally", tally));
     let round = options.round.map(|round| round.to_string());
+    let period = options.period.map(|date| date.to_string());
     let offset = options.offset.map(|offset| offset.to_string());
     let mut query: Vec<(&str, &str)> = top.into_iter().chain(tally).collect();
     query.extend(round.as_deref().map(|round| ("round", round)));
+    query.extend(period.as_deref().map(|date| ("period", date)));
     query.extend(offset.as_deref().map(|offset| ("offset", offset)));
     query.extend(options.key.iter().map(|value| ("key", value.as_str())));
     if !options.watch {
@@ -205,6 +207,15 @@ fn print_standings(
             "there is no tally `{tally}`; expected one of {known}"
         ))
     })?;
+    if let Some(reason) = ranking.missing_part.as_deref().filter(|_| !options.watch) {
+        return Err(Failure::failed(escape_controls(reason)));
+    }
+    if options.period.is_some() && ranking.period.is_none() {
+        return Err(
+            Failure::usage(format!("the tally `{tally}` has no `period`"))
+                .hint("name one that has: --tally NAME"),
+        );
+    }
     if options.output.is_csv() {
         if standings.lost > 0 {
             report!("warning: {}", super::loss::describe_loss(standings.lost));
@@ -253,6 +264,32 @@ fn report_warnings(ranking: &Ranking) {
 /// Returns the lines below a table that say what its numbers do not show.
 fn list_remarks(ranking: &Ranking) -> Vec<(Tone, String)> {
     let mut remarks = Vec::new();
+    if let Some(period) = &ranking.period {
+        remarks.push((
+            Tone::Dim,
+            escape_controls(&format!(
+                "{} {} ({})",
+                period.length.as_str(),
+                period.label,
+                period.time_zone
+            )),
+        ));
+    }
+    if ranking.first_wins_ties {
+        remarks.push((
+            Tone::Dim,
+            "the first to reach a value wins a tie".to_owned(),
+        ));
+    }
+    if let RankingKind::Runoff { exhausted } = &ranking.kind
+        && exhausted.iter().any(|ballots| *ballots > 0)
+    {
+        let by_round = Vec::from_iter(exhausted.iter().map(i64::to_string)).join(", ");
+        remarks.push((
+            Tone::Dim,
+            format!("ballots with no choice left, by round: {by_round}"),
+        ));
+    }
     if let Some(scores) = ranking.min_ballots {
         remarks.push((
             Tone::Dim,
@@ -322,14 +359,16 @@ fn format_heading(
 pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
     let mut titles = vec!["RANK".to_owned()];
     titles.extend(ranking.by.iter().map(|field| field.to_uppercase()));
-    let names_tally = !ranking.then.is_empty() && ranking.order.is_descending();
+    let columns = ranking.name_columns();
+    let names_tally =
+        !ranking.then.is_empty() && columns == ranking.then && ranking.order.is_descending();
     titles.push(if names_tally {
         tally.to_uppercase()
     } else {
         describe_values(ranking).to_uppercase()
     });
     titles.extend(ranking.kind.has_score_counts().then(|| "SCORES".to_owned()));
-    titles.extend(ranking.then.iter().map(|tally| tally.to_uppercase()));
+    titles.extend(columns.iter().map(|column| column.to_uppercase()));
     titles.push(String::new());
     let mut table = Table::new(&titles.iter().map(String::as_str).collect::<Vec<_>>());
     let scale = BarScale::fit(&ranking.rows, ranking.order);
@@ -346,8 +385,7 @@ pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
                     .into(),
             );
         }
-        let later =
-            (0..ranking.then.len()).map(|column| row.then.get(column).and_then(Option::as_ref));
+        let later = (0..columns.len()).map(|column| row.find_column(column));
         cells.extend(later.map(|value| value.map(RowValue::format).unwrap_or_default().into()));
         cells.push(match ranking.found {
             Some(found) => cell(
@@ -376,7 +414,10 @@ pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
 /// Returns the heading of a ranking's values, such as `average of stars`.
 pub(super) fn describe_values(ranking: &Ranking) -> String {
     let values = match &ranking.kind {
-        RankingKind::Count => "count".to_owned(),
+        RankingKind::Count | RankingKind::Points(_) | RankingKind::Combined(_) => {
+            ranking.kind.as_str().to_owned()
+        }
+        RankingKind::Runoff { .. } => "runoff votes".to_owned(),
         RankingKind::Sum(field) => format!("sum of {field}"),
         RankingKind::Average {
             field,

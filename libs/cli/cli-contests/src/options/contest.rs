@@ -7,7 +7,7 @@ use cli_base::{
     options::{CsvOutput, parse_limit, parse_number},
     time::parse_time,
 };
-use contests::Round;
+use contests::{Round, period::PeriodDate};
 use jiff::Timestamp;
 
 use super::{
@@ -213,6 +213,10 @@ pub struct StandingsOptions {
     /// Round to show, from 1; `contest clear` starts the next one [default: the current one].
     #[arg(long, value_name = "N")]
     pub round: Option<Round>,
+    /// A date in the period to show, for a tally with a `period`: 2027-01-08, or 2027-01-08T14 for an hour [default: the
+    /// current one; after the close, the last].
+    #[arg(long, value_name = "DATE")]
+    pub period: Option<PeriodDate>,
     /// Show every change as it happens, until Ctrl-C.
     #[arg(long, short)]
     pub watch: bool,
@@ -307,6 +311,9 @@ pub struct ExportOptions {
     /// Round to show, from 1; `contest clear` starts the next one [default: the current one].
     #[arg(long, value_name = "N")]
     pub round: Option<Round>,
+    /// Only the ballots of the period with this date, by the shortest `period` of the contest's tallies.
+    #[arg(long, value_name = "DATE")]
+    pub period: Option<PeriodDate>,
     /// Format of the ballots.
     #[arg(long, value_enum, default_value_t)]
     pub format: FileFormat,

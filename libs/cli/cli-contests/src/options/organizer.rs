@@ -27,7 +27,7 @@ pub struct CreateContestOptions {
         required_unless_present = "template"
     )]
     choices: Vec<String>,
-    /// Maximum number of choices per ballot, for several-choices [default: all].
+    /// Maximum number of choices per ballot, for several-choices and ranked [default: all].
     #[arg(long, value_name = "N", value_parser = parse_number::<usize>)]
     max_choices: Option<usize>,
     /// What identifies a voter [default: code for judges, otherwise device].
@@ -60,6 +60,7 @@ impl CreateContestOptions {
             template: match self.template {
                 TemplateName::OneChoice => Template::OneChoice,
                 TemplateName::SeveralChoices => Template::SeveralChoices,
+                TemplateName::Ranked => Template::Ranked,
                 TemplateName::OpenAnswer => Template::OpenAnswer,
                 TemplateName::Stars => Template::Stars,
                 TemplateName::Judges => Template::Judges,
@@ -95,6 +96,8 @@ enum TemplateName {
     OneChoice,
     /// Each voter ticks several choices; most votes win.
     SeveralChoices,
+    /// Each voter puts the choices in order; an instant runoff finds the winner.
+    Ranked,
     /// Each voter types an answer; most votes win.
     OpenAnswer,
     /// Each voter gives each choice 1 to 5 stars; the best average wins.

@@ -71,3 +71,44 @@ fn a_form_with_too_many_inputs_or_names_is_refused() {
         assert_eq!(answers.to_ballot(&contest, "1", "v").is_ok(), is_valid);
     }
 }
+
+#[test]
+fn the_lists_of_a_ranked_field_become_an_order_and_come_back_with_a_repeat() {
+    let contest = create_contest(
+        Template::Ranked,
+        ["Mon", "Tue", "Wed"].map(str::to_owned).into(),
+    );
+    assert_eq!(
+        render(&contest).matches("<select name=\"choice\"").count(),
+        3
+    );
+
+    let answers = Answers::parse(b"choice=Wed&choice=&choice=Mon").unwrap();
+    let ballot = answers.to_ballot(&contest, "1", "v").unwrap();
+    assert_eq!(ballot.values, [FieldValue::Text("Wed;;Mon".into())]);
+    assert!(
+        Answers::parse(b"choice=&choice=&choice=")
+            .unwrap()
+            .to_ballot(&contest, "1", "v")
+            .is_err()
+    );
+
+    let answers = Answers::parse(b"choice=Tue&choice=Tue&choice=").unwrap();
+    let wrong_fields = &[answers
+        .to_ballot(&contest, "1", "v")
+        .unwrap_err()
+        .remove(0)
+        .field];
+    let form = Form {
+        wrong_fields,
+        ..Form::new(&contest, &answers)
+    };
+    let page = form
+        .render(Texts::for_request(&HeaderMap::new()))
+        .markup
+        .into_string();
+    assert!(
+        page.contains("only once") && page.matches("value=\"Tue\" selected").count() == 2,
+        "{page}"
+    );
+}

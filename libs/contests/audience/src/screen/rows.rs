@@ -4,7 +4,7 @@ use contests::{
     Definition, Standings,
     catch_up::Progress,
     chart::BarScale,
-    definition::Tally,
+    definition::Method,
     standings::{Ranking, RankingKind, RankingRow, RowValue},
 };
 
@@ -19,8 +19,8 @@ pub(super) struct Row {
     pub(super) value: String,
     /// Percentage of a count, or number of scores of an average.
     pub(super) detail: String,
-    /// Titles of the tallies that break ties, with their values.
-    pub(super) then: Vec<(String, String)>,
+    /// Titles of the tallies that break ties, or of the parts, with their values.
+    pub(super) columns: Vec<(String, String)>,
     /// Left and right end of the bar, from 0 to 1.
     pub(super) bar: [f64; 2],
     /// True if the bar points to the left.
@@ -74,6 +74,14 @@ impl Board {
                 texts.localize(&value.format()).replace('-', "−")
             })
         };
+        let has_ballots = standings.has_ballots_for(&tally.name);
+        // The rounds of a runoff would leave no room for the names.
+        let titles = if tally.method == Method::Runoff {
+            vec![]
+        } else {
+            definition.caption_columns(tally, ranking)
+        };
+
         let to_row = |row: &RankingRow| {
             if row.place.is_some_and(|place| place < shown_from) {
                 return Row::default();
@@ -88,9 +96,11 @@ impl Board {
                 (RankingKind::Count, _) if whole > 0.0 => {
                     format!("{:.0}\u{a0}%", (100.0 * value / whole).round())
                 }
-                (RankingKind::Count | RankingKind::Sum(_) | RankingKind::Best(_), _) => {
-                    String::new()
-                }
+                (RankingKind::Runoff { .. }, _) if !row.columns.is_empty() => texts
+                    .round
+                    .replace("{round}", &row.columns.len().to_string()),
+                (RankingKind::Combined(_), _) => texts.total.clone(),
+                _ => String::new(),
             };
             let parts: Vec<&str> = row
                 .key
@@ -103,25 +113,28 @@ impl Board {
                 } else {
                     parts.join(" · ")
                 }),
-                place: row.place.filter(|_| standings.totals.counted > 0),
+                place: if has_ballots { row.place } else { None },
                 value: format(&row.value),
                 detail,
-                then: definition
-                    .list_tie_breakers(tally)
-                    .map(Tally::caption)
-                    .zip(row.then.iter().map(format))
+                columns: titles
+                    .iter()
+                    .cloned()
+                    .zip(row.columns.iter().map(format))
                     .collect(),
-                bar: scale
-                    .locate_bar(row)
-                    .filter(|_| standings.totals.counted > 0)
-                    .unwrap_or_default(),
+                bar: if has_ballots {
+                    scale.locate_bar(row).unwrap_or_default()
+                } else {
+                    [0.0; 2]
+                },
                 is_negative: value < 0.0 && tally.order.is_descending(),
                 color: definition.choose_row_color(tally, &row.key),
             }
         };
         let notes = [
             tally.title.clone().filter(|_| tally.then.is_empty()),
+            ranking.period.as_ref().map(|period| period.label.clone()),
             (!tally.order.is_descending()).then(|| texts.lowest_wins.clone()),
+            tally.first_wins_ties.then(|| texts.first_wins.clone()),
             tally
                 .min_ballots
                 .map(|count| texts.min_scores.replace("{count}", &count.to_string())),
@@ -158,6 +171,9 @@ fn list_warnings(ranking: &Ranking, texts: &Texts) -> Vec<String> {
     if ranking.others.is_some() || gaps.has_cut_ties {
         warnings.push(texts.cut_rows.clone());
     }
+    if ranking.missing_part.is_some() {
+        warnings.push(texts.missing_part.clone());
+    }
     warnings
 }
 
@@ -171,7 +187,7 @@ fn count_whole(definition: &Definition, standings: &Standings, ranking: &Ranking
         .any(|field| field.max_choices.is_some())
         || ranking.rows.len() < ranking.size
     {
-        return if tally.conditions.is_empty() {
+        return if tally.conditions.is_empty() && tally.period.is_none() {
             standings.totals.counted as f64
         } else {
             0.0

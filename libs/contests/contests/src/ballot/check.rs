@@ -68,7 +68,8 @@ pub(super) fn check_text(field: &BallotField, text: &str) -> Result<(), BallotFa
         .split([CHOICE_SEPARATOR, ','])
         .all(|part| field.choice_index().find_exact(part.trim()).is_some())
     {
-        fault.message += "; for several choices in one ballot, the field needs `max_choices`";
+        fault.message +=
+            "; for several choices in one ballot, the field needs `max_choices` or `ranked`";
     }
     Err(fault)
 }

@@ -6,7 +6,11 @@ use super::{
 };
 use crate::definition::{BallotField, CHOICE_SEPARATOR, MAX_TEXT_LENGTH, MAX_VALUES};
 
-/// Returns the choices in a text in the order of the field, each once. Forms separate them by semicolons or commas.
+/// Stands for the position of the choice at a place that the voter has skipped.
+const SKIPPED: usize = usize::MAX;
+
+/// Returns the choices in a text, each once: in the order of the field, or in that of the voter if it is ranked. Forms
+/// separate them by semicolons or commas.
 pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, BallotFault> {
     check_characters(&field.name, text, 2 * MAX_TEXT_LENGTH)?;
 
@@ -15,27 +19,29 @@ pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, Ba
         positions: Vec::new(),
         items: 0,
     };
-    let parts = text.split(CHOICE_SEPARATOR).map(str::trim);
-    for part in parts.filter(|part| !part.is_empty()) {
-        chosen.add_part(part)?;
+    let text = text.trim_end_matches(|last: char| last == CHOICE_SEPARATOR || last.is_whitespace());
+    for part in text.split(CHOICE_SEPARATOR).map(str::trim) {
+        if !part.is_empty() {
+            chosen.add_part(part)?;
+        } else if field.is_ranked && !text.is_empty() {
+            chosen.add_position(SKIPPED)?;
+        }
     }
     if chosen.positions.is_empty() {
         return Err(not_a_value(field, "some"));
     }
 
     let values = field.field_type.values();
-    let listed = chosen
-        .positions
-        .iter()
-        .filter_map(|position| values.get(*position));
-    let listed: Vec<&str> = listed.map(String::as_str).collect();
+    let positions = chosen.positions.iter();
+    let listed =
+        Vec::from_iter(positions.map(|position| values.get(*position).map_or("", String::as_str)));
     Ok(listed.join(&CHOICE_SEPARATOR.to_string()))
 }
 
 /// Choices of a ballot so far.
 struct ChosenValues<'f> {
     field: &'f BallotField,
-    /// Positions in the field's values: sorted, and each once.
+    /// Positions in the field's values, each once. Sorted unless the field is ranked.
     positions: Vec<usize>,
     /// Number of choices including repeats.
     items: usize,
@@ -65,7 +71,17 @@ impl ChosenValues<'_> {
 
     fn add_position(&mut self, position: usize) -> Result<(), BallotFault> {
         self.items += 1;
-        if let Err(at) = self.positions.binary_search(&position) {
+        if self.field.is_ranked {
+            if position != SKIPPED && self.positions.contains(&position) {
+                let message = "expected each choice at one place only";
+                return Err(BallotFault::new(
+                    &self.field.name,
+                    "repeated_choice",
+                    message,
+                ));
+            }
+            self.positions.push(position);
+        } else if let Err(at) = self.positions.binary_search(&position) {
             self.positions.insert(at, position);
         }
 

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     decimal,
-    definition::{BallotField, FieldType, MAX_TEXT_LENGTH},
+    definition::{BallotField, CHOICE_SEPARATOR, FieldType, MAX_TEXT_LENGTH},
     spelling::{join_lines, normalized},
 };
 
@@ -29,6 +29,10 @@ pub(super) fn read_text<'a>(field: &BallotField, text: Cow<'a, str>) -> ValueRes
     let text = trim_text(text);
     match field.field_type {
         _ if text.is_empty() => Ok(FieldValue::Missing),
+        // A form sends its places even if all are empty.
+        _ if field.is_ranked && text.chars().all(|one| one == CHOICE_SEPARATOR) => {
+            Ok(FieldValue::Missing)
+        }
         FieldType::Text { max_length, .. } => {
             fit_text(field, text, max_length).map(FieldValue::Text)
         }

@@ -29,7 +29,8 @@ pub struct Progress {
     pub total: u64,
 }
 
-/// Ways in which a ranking differs from a recount of all ballots. They include those of the tallies that break its ties.
+/// Ways in which a ranking differs from a recount of all ballots. They include those of its parts, and of the tallies that
+/// break its ties.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RankingGaps {
     /// Set while it is counting earlier ballots.
@@ -38,7 +39,7 @@ pub struct RankingGaps {
     pub left_out: u64,
     /// Ballots that count under another limit per voter than the current one.
     pub other_limit: u64,
-    /// True if `max_keys` has cut a tally that breaks its ties.
+    /// True if `max_keys` has cut one of those.
     pub has_cut_ties: bool,
 }
 
@@ -65,13 +66,15 @@ impl RankingGaps {
             ));
         }
         if self.has_cut_ties {
-            sentences
-                .push("`max_keys` has cut a ranking that breaks the ties of this one".to_owned());
+            sentences.push("`max_keys` has cut a ranking that this one depends on".to_owned());
         }
         sentences
     }
 
-    fn add_tie_breaker(&mut self, other: Self) {
+    /// Adds the gaps of a ranking that this one depends on.
+    pub(crate) fn add(&mut self, other: Self) {
+        self.other_limit = self.other_limit.max(other.other_limit);
+        self.has_cut_ties |= other.has_cut_ties;
         self.catching_up = self.catching_up.or(other.catching_up);
         self.left_out = self.left_out.max(other.left_out);
     }
@@ -282,12 +285,22 @@ impl Coverage {
     }
 
     /// Adds the gaps to each ranking.
-    pub fn annotate(&self, standings: &mut Standings) {
+    pub fn annotate(&self, definition: &Definition, standings: &mut Standings) {
         standings.cut.clone_from(&self.cut);
         for (name, ranking) in &mut standings.tallies {
-            ranking.gaps = self.find_gaps(name);
-            for other in &ranking.then {
-                ranking.gaps.add_tie_breaker(self.find_gaps(other));
+            let own = definition.find_tally(name).into_iter();
+            let parts = own
+                .clone()
+                .flat_map(Tally::parts)
+                .filter(|part| part.contest.is_none());
+            for tally in own.chain(parts.filter_map(|part| definition.find_tally(&part.tally))) {
+                ranking.gaps.add(self.find_gaps(&tally.name));
+                for other in definition.list_tie_breakers(tally) {
+                    ranking.gaps.add(RankingGaps {
+                        has_cut_ties: false,
+                        ..self.find_gaps(&other.name)
+                    });
+                }
             }
         }
     }

@@ -37,6 +37,16 @@ impl<'c> Cut<'c> {
         Self { tally, counters }
     }
 
+    /// Returns true if an increment says how the ballots of its own batch are cut.
+    pub(crate) fn is_noted_by(increment: &Increment) -> bool {
+        [CUT, RECOUNTED, MOVED].contains(&increment.tally.as_str())
+    }
+
+    /// Returns true if the counters with this name say something about the cuts of all batches.
+    pub(crate) fn concerns_round(name: &str) -> bool {
+        name == CHECKED
+    }
+
     /// Returns the amount of the ballots without a row; `None` if every ballot has one.
     pub fn find_others(self) -> Option<i64> {
         let cut = match self.counters.select(&self.tally.name).get(OTHERS_KEY) {

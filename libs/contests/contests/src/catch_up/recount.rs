@@ -105,9 +105,10 @@ impl<'e> CountedRows<'e> {
         let known: HashSet<_> = known.map(normalized).collect();
 
         let values = ballots.iter().map(|ballot| ballot.values.as_slice());
-        let all = count_tally(self.tally, &counter.definition().fields, values);
+        let all = count_tally(self.tally, &counter.definition().fields, values.enumerate());
         let missing = all.into_iter().filter(|one| !known.contains(&*one.key));
         entry.increments.extend(missing);
+        entry.note_periods([self.tally]);
         entry.increments.sort();
         entry
     }

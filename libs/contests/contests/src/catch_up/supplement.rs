@@ -117,7 +117,11 @@ impl Supplement {
         let mut increments = match &self.addition {
             Addition::Tally(_) | Addition::Rows(..) => {
                 let values = ballots.iter().map(|ballot| ballot.values.as_slice());
-                count_tally(&self.definition.tallies[0], &self.definition.fields, values)
+                count_tally(
+                    &self.definition.tallies[0],
+                    &self.definition.fields,
+                    values.enumerate(),
+                )
             }
             Addition::Field(name) => self.list_late_values(name, source, ballots),
         };
@@ -140,7 +144,12 @@ impl Supplement {
                 });
             }
         }
-        create_supplement(self.addition.name_entry(source.batch), source, increments)
+
+        let mut entry =
+            create_supplement(self.addition.name_entry(source.batch), source, increments);
+        entry.note_periods(&self.definition.tallies);
+        entry.increments.sort();
+        entry
     }
 
     /// Leaves out the ballots that have no counter, because the round was full.
@@ -215,10 +224,10 @@ impl Supplement {
             &all,
         );
         let mut increments = Vec::new();
-        for ballot in ballots {
+        for (position, ballot) in ballots.iter().enumerate() {
             let name = name_ballot(source, ballot.tenant, ballot.id);
             if struck.contains(&name) {
-                increments.extend(counted.list_effects(&name, &ballot.values));
+                increments.extend(counted.list_effects(&name, position, &ballot.values));
             }
         }
         increments

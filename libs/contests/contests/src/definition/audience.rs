@@ -72,6 +72,11 @@ impl Definition {
         self.audience.is_some_and(|audience| audience.reveal)
     }
 
+    /// Returns true if hidden standings may be waiting for a reveal: their own, or that of a part in another contest.
+    pub fn may_await_reveal(&self) -> bool {
+        self.has_reveal() || !self.list_part_contests().is_empty()
+    }
+
     /// Returns true if a page that the public may see must not show the leader. `revealed_from` is the best place that
     /// the organizer has revealed.
     pub fn hides_standings(&self, state: ContestState, revealed_from: Option<u64>) -> bool {

@@ -9,9 +9,10 @@ use serde_json::{Number, Value};
 
 use super::{
     Audience, BallotField, Condition, ContestKind, DEFAULT_TALLY_KEYS, Definition, ExpectedValue,
-    FieldType, Measure, OpenPeriod, Order, Tally, VoterRules,
+    FieldType, MAX_VALUES, Measure, Method, OpenPeriod, Order, Part, PartYield, Tally, VoterRules,
+    WEIGHT_DECIMALS,
 };
-use crate::{decimal, spelling::normalized};
+use crate::{decimal, period::PeriodLength, spelling::normalized};
 
 /// Map that serializes in insertion order.
 struct OrderedMap<'a, T>(Vec<(&'a str, T)>);
@@ -44,6 +45,8 @@ struct DefinitionJson<'a> {
     access: BTreeMap<&'static str, Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     audience: Option<Audience>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time_zone: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -77,6 +80,8 @@ struct FieldJson<'a> {
     round: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<&'a str>,
+    #[serde(skip_serializing_if = "is_false")]
+    ranked: bool,
 }
 
 #[derive(Serialize)]
@@ -102,6 +107,30 @@ struct TallyJson<'a> {
     then: Vec<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     min_ballots: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    period: Option<PeriodLength>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ties: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    points: Option<&'a [i64]>,
+    #[serde(skip_serializing_if = "is_false")]
+    runoff: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    combine: Option<OrderedMap<'a, PartJson<'a>>>,
+}
+
+#[derive(Serialize)]
+struct PartJson<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    title: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    contest: Option<&'a str>,
+    tally: &'a str,
+    weight: Number,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    by: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    points: Option<&'a [i64]>,
 }
 
 #[derive(Serialize)]
@@ -177,6 +206,10 @@ pub(super) fn to_json(definition: &Definition) -> String {
         retention: definition.retention.map(duration::format),
         access: access_json(definition),
         audience: definition.audience,
+        time_zone: definition
+            .time_zone
+            .as_ref()
+            .and_then(|zone| zone.iana_name()),
     };
     serde_json::to_string(&document).expect("a definition has text keys only")
 }
@@ -234,7 +267,10 @@ fn field_json(field: &BallotField) -> FieldJson<'_> {
         optional: field.optional,
         draw: field.draw,
         decimals: (field.decimals > 0 || field.is_duration).then_some(field.decimals),
-        max_choices: field.max_choices,
+        max_choices: field
+            .max_choices
+            .filter(|limit| !field.is_ranked || *limit < MAX_VALUES),
+        ranked: field.is_ranked,
         renamed: Some(renamed).filter(|renamed| !renamed.0.is_empty()),
         removed: &field.removed,
         ignore_case: field.ignores_case,
@@ -278,7 +314,8 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
         .measure
         .field()
         .is_some_and(|field| definition.fields[field].is_duration);
-    TallyJson {
+
+    let mut json = TallyJson {
         title: tally.title.as_deref(),
         by: field_names(definition, &tally.by),
         sum: measured.filter(|_| matches!(tally.measure, Measure::Sum(_))),
@@ -293,17 +330,65 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
             .map(|other| other.name.as_str())
             .collect(),
         min_ballots: tally.min_ballots,
+        period: tally.period,
+        ties: tally.first_wins_ties.then_some("first"),
+        points: None,
+        runoff: false,
+        combine: None,
+    };
+
+    match &tally.method {
+        Method::Measured => {}
+        Method::Points(points) => json.points = Some(points),
+        Method::Runoff => json.runoff = true,
+        Method::Combined(combination) => {
+            let parts = &combination.parts;
+            json.combine = Some(OrderedMap(
+                parts
+                    .iter()
+                    .map(|part| (part.name.as_str(), part_json(part)))
+                    .collect(),
+            ));
+            json.then = combination
+                .then
+                .iter()
+                .map(|part| parts[*part].name.as_str())
+                .collect();
+        }
+    }
+    json
+}
+
+fn part_json(part: &Part) -> PartJson<'_> {
+    let (by, points) = match &part.yields {
+        PartYield::Value => (Some("value"), None),
+        PartYield::Share => (Some("share"), None),
+        PartYield::Points(points) => (None, Some(points.as_slice())),
+    };
+    PartJson {
+        title: part.title.as_deref(),
+        contest: part.contest.as_deref(),
+        tally: &part.tally,
+        weight: decimal::to_json(part.weight, WEIGHT_DECIMALS),
+        by,
+        points,
     }
 }
 
-/// Describes how a tally counts, independent of its name, its title, its limits, how it breaks ties, and the
-/// spellings and later names of its texts. The order matters only for the best value.
+/// Describes how a tally counts, independent of its name, its title, its limits, its `then`, the length of its periods, and
+/// the spellings and later names of its texts. The order matters only for the best value.
 pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> String {
+    if tally.is_combined() {
+        return String::new();
+    }
+
     // Only with `min_ballots` does a sum count its values.
     let counts_values = tally.is_sum_with_minimum() && !definition.voters.corrections;
     let mut tally = Tally {
         then: vec![],
         min_ballots: counts_values.then_some(1),
+        period: tally.period.and(Some(PeriodLength::Day)),
+        first_wins_ties: tally.first_wins_ties && !definition.voters.corrections,
         ..tally.clone()
     };
     for Condition { field, value } in &mut tally.conditions {

@@ -2,7 +2,17 @@
 
 use document::amounts::format_count;
 
-use super::{BallotField, Condition, Definition, ExpectedValue, Measure, Tally};
+use super::{
+    BallotField, Condition, Definition, ExpectedValue, Measure, Method, Part, PartYield, Tally,
+    WEIGHT_DECIMALS,
+};
+use crate::{
+    decimal,
+    standings::{Ranking, RankingKind},
+};
+
+/// Number of places whose points a caption names.
+const MAX_NAMED_POINTS: usize = 10;
 
 #[cfg(test)]
 mod tests;
@@ -31,7 +41,53 @@ impl Tally {
     }
 }
 
+impl Part {
+    /// Returns the title, or the name in words.
+    pub fn caption(&self) -> String {
+        self.title.clone().unwrap_or_else(|| capitalize(&self.name))
+    }
+
+    /// Returns a phrase such as `Jury: 2 × its value`.
+    fn explain(&self) -> String {
+        let weight = decimal::format(self.weight, WEIGHT_DECIMALS);
+        let weight = weight.trim_end_matches('0').trim_end_matches('.');
+        let factor = if weight == "1" {
+            String::new()
+        } else {
+            format!("{weight} × ")
+        };
+
+        let yields = match &self.yields {
+            PartYield::Value => format!("{factor}its value"),
+            PartYield::Share => format!("its share of {weight}"),
+            PartYield::Points(points) => format!("{factor}{} points by place", join_points(points)),
+        };
+        format!("{}: {yields}", self.caption())
+    }
+}
+
+fn join_points(points: &[i64]) -> String {
+    let mut named = Vec::from_iter(points.iter().take(MAX_NAMED_POINTS).map(i64::to_string));
+    if points.len() > MAX_NAMED_POINTS {
+        named.push("…".to_owned());
+    }
+    named.join(", ")
+}
+
 impl Definition {
+    /// Returns the headings of the columns that follow the value in a ranking of this tally.
+    pub fn caption_columns(&self, tally: &Tally, ranking: &Ranking) -> Vec<String> {
+        match ranking.kind {
+            RankingKind::Runoff { .. } => ranking
+                .name_columns()
+                .iter()
+                .map(|name| capitalize(name))
+                .collect(),
+            RankingKind::Combined(_) => tally.parts().iter().map(Part::caption).collect(),
+            _ => self.list_tie_breakers(tally).map(Tally::caption).collect(),
+        }
+    }
+
     /// Returns the caption of the field with this name. It also names `voter`.
     pub fn caption_field(&self, name: &str) -> String {
         self.field_position(name)
@@ -49,6 +105,8 @@ impl Definition {
                 tally.caption()
             }
             _ if !tally.then.is_empty() => capitalize(&tally.name),
+            _ if tally.is_combined() => "Total".to_owned(),
+            _ if matches!(tally.method, Method::Points(_)) => "Points".to_owned(),
             Measure::Count => capitalize(self.kind.as_str()),
             Measure::Sum(field) => self.fields[field].caption(),
             Measure::Average(_) => "Average".to_owned(),
@@ -60,8 +118,24 @@ impl Definition {
     pub fn explain_tally(&self, tally: &Tally) -> String {
         let is_obvious = tally.measure == Measure::Count && tally.conditions.is_empty();
         let is_explained = tally.title.is_some() || is_obvious || !tally.then.is_empty();
+        let method = match &tally.method {
+            Method::Measured => None,
+            Method::Points(points) => Some(format!("{} points by place", join_points(points))),
+            Method::Runoff => Some(
+                "Instant runoff: the last choice is out after each round, until one has a majority"
+                    .to_owned(),
+            ),
+            Method::Combined(combination) => {
+                Some(Vec::from_iter(combination.parts.iter().map(Part::explain)).join(" · "))
+            }
+        };
+
         let notes = [
             (!is_explained).then(|| self.describe_counting(tally)),
+            method,
+            tally
+                .first_wins_ties
+                .then(|| "The first to reach a value wins a tie".to_owned()),
             (!tally.order.is_descending()).then(|| "Lowest wins".to_owned()),
             tally
                 .drops_extremes

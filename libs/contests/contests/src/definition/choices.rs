@@ -154,6 +154,23 @@ impl BallotField {
         )
     }
 
+    /// Returns how many of its listed values one ballot can have.
+    pub fn count_places(&self) -> usize {
+        self.max_choices
+            .unwrap_or(1)
+            .min(self.field_type.values().len())
+    }
+
+    /// Returns a logged text of a ranked field for people, such as `1. Luna · 2. Sol`.
+    pub fn format_order(&self, text: &str) -> String {
+        let renamed = self.rename_choices(text);
+        let places = self
+            .split_choices(&renamed)
+            .zip(1..)
+            .filter(|(choice, _)| !choice.is_empty());
+        Vec::from_iter(places.map(|(choice, place)| format!("{place}. {choice}"))).join(" · ")
+    }
+
     /// Returns a logged text with the current name of each choice.
     pub fn rename_choices(&self, text: &str) -> String {
         let names: Vec<&str> = self

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 
 use document::Problem;
-use document::{Reader, Root, YamlMap, YamlValue};
+use document::{Reader, Root, YamlMap, YamlValue, time_zone::find_time_zone};
+use jiff::tz::TimeZone;
 use sha2::{Digest as _, Sha256};
 
 use super::{
@@ -11,7 +12,9 @@ use super::{
     RESERVED_NAME, canonical, is_contest_name,
 };
 
+mod conflicts;
 mod fields;
+mod methods;
 mod privacy;
 mod routes;
 mod sizes;
@@ -24,7 +27,7 @@ use routes::{Routes, read_routes};
 use tallies::{find_tally, read_tallies};
 use voters::{read_access, read_audience, read_voter_rules};
 
-const TOP_LEVEL_KEYS: [&str; 13] = [
+const TOP_LEVEL_KEYS: [&str; 14] = [
     "name",
     "title",
     "kind",
@@ -38,6 +41,7 @@ const TOP_LEVEL_KEYS: [&str; 13] = [
     "retention",
     "access",
     "audience",
+    "time_zone",
 ];
 
 /// Where a definition comes from. Stored ones must open, so some rules apply only to files.
@@ -127,11 +131,14 @@ fn read_definition(
     let kind = read_kind(reader, &map);
     let open = read_open_period(reader, &map);
     let retention = map.get("retention").and_then(|at| reader.duration(at));
+    let time_zone = map
+        .get("time_zone")
+        .and_then(|at| read_time_zone(reader, at));
     let audience = read_audience(reader, &map);
     let (tokens, per_address) = read_access(reader, &map);
     // Ends here if a field is invalid. Checking tallies against it would only repeat its problems.
     let fields = read_fields(reader, &map)?;
-    let tallies = read_tallies(reader, &map, &fields);
+    let tallies = read_tallies(reader, &map, &fields, name.unwrap_or_default());
     let board = read_board(reader, &map, &tallies);
     let Routes { by, queues, lanes } = read_routes(
         reader,
@@ -149,6 +156,7 @@ fn read_definition(
     let definition = Definition {
         voters: read_voter_rules(reader, &map, &fields, audience),
         open,
+        time_zone,
         hidden: read_hidden_names(reader, &map, &fields),
         retention,
         tokens,
@@ -168,10 +176,20 @@ fn read_definition(
         canonical: String::new(),
     };
     // After an error, tallies may refer to fields or tallies that are missing.
-    if origin == Origin::File && !reader.problems.iter().any(Problem::is_error) {
-        check_hidden_rankings(reader, &map, &definition);
+    if !reader.problems.iter().any(Problem::is_error) {
+        conflicts::check_tallies(reader, &map, &definition);
+        if origin == Origin::File {
+            check_hidden_rankings(reader, &map, &definition);
+        }
     }
     Some(definition)
+}
+
+fn read_time_zone(reader: &mut Reader, at: &YamlValue<'_>) -> Option<TimeZone> {
+    let found = find_time_zone(reader.text(at)?);
+    found
+        .map_err(|reason| reader.report_problem(at, "unknown_time_zone", reason))
+        .ok()
 }
 
 fn read_name<'n>(reader: &mut Reader, map: &YamlMap<'n>, origin: Origin) -> Option<&'n str> {

@@ -27,7 +27,13 @@ impl Definition {
                  `marea contest strike`, or first close the contest and start a new round with `marea contest clear {}`",
                 self.name
             );
-            problems.push(Problem::error("limit_too_late", message).at("voters.max_ballots"));
+            // A time zone moves the periods of the limit.
+            let key = if self.voters == earlier.voters {
+                "time_zone"
+            } else {
+                "voters.max_ballots"
+            };
+            problems.push(Problem::error("limit_too_late", message).at(key));
         }
         problems
     }

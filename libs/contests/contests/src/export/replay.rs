@@ -5,6 +5,7 @@
 use std::{collections::HashSet, hash::BuildHasher as _};
 
 use document::amounts::format_phrase;
+use jiff::Timestamp;
 use serde_json::{Map, Value};
 
 use crate::{
@@ -79,6 +80,8 @@ pub struct ExportCheck<'d> {
     shared_ids: u64,
     /// True if a copy may merge texts that this contest keeps apart.
     has_typographic_quotes: bool,
+    /// Times of the first and the last counted ballot.
+    times: Option<(Timestamp, Timestamp)>,
 }
 
 impl<'d> ExportCheck<'d> {
@@ -91,6 +94,7 @@ impl<'d> ExportCheck<'d> {
             ids: HashSet::new(),
             shared_ids: 0,
             has_typographic_quotes: false,
+            times: None,
         }
     }
 
@@ -136,6 +140,13 @@ impl<'d> ExportCheck<'d> {
         let definition = self.definition;
         match ExportedRow::read(row.clone()) {
             ExportedRow::Ballot(ballot) => {
+                if let Some(time) = row
+                    .get("time")
+                    .and_then(|time| time.as_str()?.parse::<Timestamp>().ok())
+                {
+                    let (first, last) = self.times.unwrap_or((time, time));
+                    self.times = Some((first.min(time), last.max(time)));
+                }
                 if let Some(id) = ballot.get("id").and_then(Value::as_str)
                     && !self.ids.insert(self.ids.hasher().hash_one(id))
                 {
@@ -228,6 +239,7 @@ impl<'d> ExportCheck<'d> {
         if definition.voters.every.is_some() && !definition.is_hidden("voter") {
             obstacles.push("all ballots would fall into one period of `voters.every`".to_owned());
         }
+        obstacles.extend(self.list_lost_times());
         if definition.retention.is_some() {
             obstacles.push("it lacks the ballots that `retention` has deleted".to_owned());
         }
@@ -243,6 +255,31 @@ impl<'d> ExportCheck<'d> {
     }
 }
 
+impl ExportCheck<'_> {
+    /// Returns the tallies for which the times of the ballots matter, each with the reason. A copy accepts all ballots anew.
+    fn list_lost_times(&self) -> Vec<String> {
+        let definition = self.definition;
+        let mut obstacles = Vec::new();
+
+        for tally in &definition.tallies {
+            let name = &tally.name;
+            if definition.is_secret() && (tally.period.is_some() || tally.first_wins_ties) {
+                obstacles.push(format!(
+                    "`{name}` needs the times of the ballots, which are secret"
+                ));
+            } else if let Some((length, (first, last))) = tally.period.zip(self.times)
+                && !definition.find_period(length, first).contains(last)
+            {
+                obstacles.push(format!(
+                    "a copy counts the ballots of every {0} of `{name}` for the {0} of the cast; export one {0} with --period DATE",
+                    length.as_str()
+                ));
+            }
+        }
+        obstacles
+    }
+}
+
 impl BallotField {
     /// Returns true if choices or texts are renamed or removed.
     pub fn has_edits(&self) -> bool {
@@ -251,12 +288,19 @@ impl BallotField {
 
     /// Returns a logged text as it counts today; `None` if all of its choices are removed.
     fn find_counted_text(&self, text: &str) -> Option<String> {
-        let kept = self
-            .split_choices(text)
-            .filter(|choice| !self.is_removed(choice));
-        let names: Vec<&str> = kept
-            .map(|choice| self.find_current_name(choice).unwrap_or(choice))
-            .collect();
-        (!names.is_empty()).then(|| names.join(&CHOICE_SEPARATOR.to_string()))
+        let mut names = Vec::new();
+        for choice in self.split_choices(text) {
+            if !self.is_removed(choice) {
+                names.push(self.find_current_name(choice).unwrap_or(choice));
+            } else if self.is_ranked {
+                // The later choices keep their places.
+                names.push("");
+            }
+        }
+
+        names
+            .iter()
+            .any(|name| !name.is_empty())
+            .then(|| names.join(&CHOICE_SEPARATOR.to_string()))
     }
 }

@@ -1,6 +1,25 @@
 use std::collections::BTreeMap;
 
 use super::*;
+
+#[test]
+fn generated_orders_fit_a_ranked_field() {
+    let festival = Definition::parse(include_str!(
+        "../../../../../docs/samples/festival/festival.yaml"
+    ))
+    .unwrap();
+    let mut lengths = std::collections::BTreeSet::new();
+    let mut generator = Generator::new(&festival, 7, 0);
+    for _ in 0..200 {
+        let json = Value::Object(generator.draw_ballot()).to_string();
+        assert!(
+            festival.parse_ballot(json.as_bytes(), None).is_ok(),
+            "{json}"
+        );
+        lengths.insert(json.matches(';').count() + 1);
+    }
+    assert_eq!(Vec::from_iter(lengths), [1, 2, 3, 4, 5]);
+}
 use crate::samples;
 
 #[test]

@@ -2,8 +2,13 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use jiff::Timestamp;
+use uuid::Uuid;
+
 use crate::{
-    ledger::{KEY_SEPARATOR, combine_amounts},
+    Increment,
+    ledger::{KEY_SEPARATOR, Moment, REACHED_PREFIX, combine_amounts},
+    spelling::normalized,
     text_map::TextMap,
 };
 
@@ -12,6 +17,8 @@ use crate::{
 pub struct Counters {
     /// Amounts by name and key. No map is empty.
     by_name: BTreeMap<String, TextMap<i64>>,
+    /// When rows have reached their values, by tally and key. No store has these.
+    moments: BTreeMap<String, TextMap<Moment>>,
 }
 
 fn split_counter(counter: &str) -> (&str, &str) {
@@ -60,6 +67,27 @@ impl Counters {
         self.insert(counter, sum);
     }
 
+    /// Adds an increment of the batch with this time and id. It may say when a row has reached its value.
+    pub(crate) fn add_timed(&mut self, increment: &Increment, time: Timestamp, batch: Uuid) {
+        let Some(tally) = increment.tally.strip_prefix(REACHED_PREFIX) else {
+            return self.add(&normalized(&increment.counter_name()), increment.amount);
+        };
+
+        let moments = self.moments.entry(tally.to_owned()).or_default();
+        let new = Moment::decode(increment.amount, time, batch);
+        let deciding = moments
+            .get(&increment.key)
+            .map_or(new, |old| old.combine(new));
+        moments.insert(&increment.key, deciding);
+    }
+
+    /// Takes over the counters with some names from others.
+    pub(crate) fn adopt(&mut self, others: &Self, is_wanted: impl Fn(&str) -> bool) {
+        for (name, amounts) in others.by_name.iter().filter(|(name, _)| is_wanted(name)) {
+            self.by_name.insert(name.clone(), amounts.clone());
+        }
+    }
+
     /// Removes a counter.
     pub fn remove(&mut self, counter: &str) {
         let (name, key) = split_counter(counter);
@@ -101,6 +129,12 @@ impl Counters {
     pub(crate) fn select(&self, name: &str) -> &TextMap<i64> {
         static EMPTY: LazyLock<TextMap<i64>> = LazyLock::new(TextMap::default);
         self.by_name.get(name).unwrap_or(&EMPTY)
+    }
+
+    /// Returns when the rows of a tally have reached their values, by key.
+    pub(super) fn select_moments(&self, tally: &str) -> &TextMap<Moment> {
+        static EMPTY: LazyLock<TextMap<Moment>> = LazyLock::new(TextMap::default);
+        self.moments.get(tally).unwrap_or(&EMPTY)
     }
 }
 

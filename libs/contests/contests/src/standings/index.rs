@@ -7,6 +7,8 @@ use std::{
 
 use super::{
     Counters,
+    combined::CombinedTally,
+    runoff::Runoff,
     sorted::{RowReader, SortedTally},
     spellings::Spellings,
 };
@@ -20,6 +22,8 @@ pub struct RankingIndex {
     counters: Counters,
     /// By the position of the tally.
     pub(super) sorted: HashMap<usize, SortedTally>,
+    pub(super) runoffs: HashMap<usize, Runoff>,
+    pub(super) combined: HashMap<usize, Arc<Mutex<Option<CombinedTally>>>>,
     /// By the position of the field.
     pub(super) spellings: HashMap<usize, Spellings>,
 }
@@ -126,7 +130,10 @@ impl RankingIndex {
 
         for &field in &tally.by {
             if definition.fields[field].merges_spellings() && !self.spellings.contains_key(&field) {
-                let spellings = self.spellings.entry(field).or_default();
+                let spellings = self
+                    .spellings
+                    .entry(field)
+                    .or_insert(Spellings::new(tally.period));
                 spellings.update(definition, field, &Counters::default(), &self.counters);
             }
         }

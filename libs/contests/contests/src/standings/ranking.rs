@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::ranking_json::RankingJson;
-use crate::{catch_up::RankingGaps, decimal, definition::Order, duration};
+use crate::{catch_up::RankingGaps, decimal, definition::Order, duration, period::Period};
 
 /// Consecutive rows of a ranked tally, best first. Equal values share a place (1, 2, 2, 4) and are sorted by key. Rows
 /// without a value come last.
@@ -18,8 +18,14 @@ pub struct Ranking {
     pub kind: RankingKind,
     /// Which value comes first.
     pub order: Order,
-    /// Names of the tallies that break ties.
+    /// Names of the tallies or parts that break ties.
     pub then: Vec<String>,
+    /// True if the row that has reached its value first wins the remaining ties.
+    pub first_wins_ties: bool,
+    /// Period whose ballots it counts. In a combined ranking, the shortest one of its parts.
+    pub period: Option<Period>,
+    /// Reason why a combined ranking has no rows.
+    pub missing_part: Option<String>,
     /// True if the values are seconds.
     pub is_duration: bool,
     /// Number of values that a sum or an average needs for a place.
@@ -57,25 +63,48 @@ pub enum RankingKind {
     },
     /// Best values of a field.
     Best(String),
+    /// Points for the places of a ranked field, best first.
+    Points(Vec<i64>),
+    /// Votes in the last round of a runoff that a row was in.
+    Runoff {
+        /// For each round, the ballots that have lost all their choices.
+        exhausted: Vec<i64>,
+    },
+    /// Totals of these parts.
+    Combined(Vec<PartColumn>),
+}
+
+/// A part of a combined ranking.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = RankingPart)]
+pub struct PartColumn {
+    /// Its name in `combine`.
+    pub name: String,
+    /// Name of its contest; absent if that is this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub contest: Option<String>,
+    /// Name of its tally.
+    pub tally: String,
 }
 
 impl RankingKind {
-    /// Returns the word for the values: `count`, `sum`, `average` or `best`.
+    /// Returns the word for the values, such as `count` or `average`.
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Count => "count",
             Self::Sum(_) => "sum",
             Self::Average { .. } => "average",
             Self::Best(_) => "best",
+            Self::Points(_) => "points",
+            Self::Runoff { .. } => "votes",
+            Self::Combined(_) => "total",
         }
     }
 
     /// Returns true if each row also has a number of scores.
     pub fn has_score_counts(&self) -> bool {
-        match self {
-            Self::Average { .. } => true,
-            Self::Count | Self::Sum(_) | Self::Best(_) => false,
-        }
+        matches!(self, Self::Average { .. })
     }
 }
 
@@ -91,6 +120,17 @@ pub struct FoundRow {
 }
 
 impl Ranking {
+    /// Returns the names of the [further columns](RankingRow::columns).
+    pub fn name_columns(&self) -> Vec<String> {
+        match &self.kind {
+            RankingKind::Runoff { exhausted } => (1..=exhausted.len())
+                .map(|round| format!("round_{round}"))
+                .collect(),
+            RankingKind::Combined(parts) => parts.iter().map(|part| part.name.clone()).collect(),
+            _ => self.then.clone(),
+        }
+    }
+
     /// Returns `others` as a value: a sum with its decimals, or else a number of ballots.
     pub fn find_others(&self) -> Option<RowValue> {
         let decimals = match self.kind {
@@ -99,7 +139,7 @@ impl Ranking {
                 .iter()
                 .find_map(|row| row.value.as_ref())
                 .map_or(0, |one| one.decimals),
-            RankingKind::Count | RankingKind::Average { .. } | RankingKind::Best(_) => 0,
+            _ => 0,
         };
         let is_time = self.is_duration && matches!(self.kind, RankingKind::Sum(_));
         let text = |units| is_time.then(|| duration::format(units, decimals));
@@ -114,9 +154,11 @@ impl Ranking {
     /// without a full stop. Every view shows them.
     pub fn list_warnings(&self) -> Vec<String> {
         let mut warnings = self.gaps.describe();
+        warnings.extend(self.missing_part.clone());
         if let Some(others) = self.find_others() {
             let amount = match self.kind {
                 RankingKind::Sum(_) => format!("a sum of {}", others.format()),
+                RankingKind::Points(_) => format_count(others.units, "point"),
                 _ if others.units == 0 => "ballots".to_owned(),
                 _ => format_count(others.units, "ballot"),
             };
@@ -153,8 +195,9 @@ pub struct RankingRow {
     pub place: Option<u64>,
     /// Value. Only in a count is it 0 without ballots.
     pub value: Option<RowValue>,
-    /// Values in the tallies that break ties.
-    pub then: Vec<Option<RowValue>>,
+    /// Further columns: its values in the tallies that break ties, its votes in the rounds that it was in, or what it gets
+    /// from each part.
+    pub columns: Vec<Option<RowValue>>,
     /// True for a row that exists only because its field lists the value.
     pub is_only_listed: bool,
 }
@@ -166,6 +209,11 @@ impl RankingRow {
             .as_ref()
             .map(RowValue::format)
             .unwrap_or_default()
+    }
+
+    /// Returns the value in a further column.
+    pub fn find_column(&self, position: usize) -> Option<&RowValue> {
+        self.columns.get(position)?.as_ref()
     }
 
     /// Returns the place; empty if the row has none.

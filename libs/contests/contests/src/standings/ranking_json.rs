@@ -4,11 +4,12 @@
 use serde::{Deserialize, Serialize, Serializer};
 use utoipa::ToSchema;
 
-use super::{FoundRow, Ranking, RankingKind, RankingRow, RowValue};
+use super::{FoundRow, PartColumn, Ranking, RankingKind, RankingRow, RowValue};
 use crate::{
     catch_up::{Progress, RankingGaps},
     decimal,
     definition::Order,
+    period::Period,
 };
 
 /// A ranked tally, best value first. Equal values share a rank (1, 2, 2, 4) and are sorted by key. `without_ballots` and
@@ -27,12 +28,33 @@ pub(super) struct RankingJson {
     /// `ascending` if the lowest value is first; absent otherwise.
     #[serde(default, skip_serializing_if = "Order::is_descending")]
     order: Order,
-    /// Field that is summed, if any. Without `sum`, `average` and `best`, ballots are counted.
+    /// Field that is summed, if any. Without `sum`, `average`, `best`, `points` and `parts`, ballots are counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     sum: Option<String>,
-    /// Tallies that break ties, if any.
+    /// Points for the places of a ranked field, if the values are these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    points: Vec<i64>,
+    /// Rounds of an instant runoff, if this is one. A value is the row's votes in the last round that it was in.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    rounds: Vec<RoundJson>,
+    /// Parts of a combined ranking, if this is one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    parts: Vec<PartColumn>,
+    /// Reason why a combined ranking has no rows, if a part cannot count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    missing_part: Option<String>,
+    /// Period whose ballots it counts, if it has one. In a combined ranking, the shortest one of its parts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    period: Option<Period>,
+    /// Tallies or parts that break ties, if any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     then: Vec<String>,
+    /// `first` if the row that has reached its value first wins the remaining ties; absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    ties: Option<String>,
     /// Number of the ballots whose key exceeded the tally's limit of keys; absent if there are none. With `sum`, their
     /// sum, in units of the field's last decimal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -83,13 +105,21 @@ pub(super) struct RankingJson {
     /// Ballots that count under an earlier limit per voter; absent if there are none.
     #[serde(default, skip_serializing_if = "crate::api::is_zero")]
     other_limit: u64,
-    /// True if a tally that breaks ties has `others`; absent otherwise.
+    /// True if a part, or a tally that breaks ties, has `others`; absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     cut_ties: bool,
-    /// `catching_up`, `left_out`, `other_limit`, `cut_ties` and `others` in words; absent if the ranking is complete.
+    /// `catching_up`, `left_out`, `other_limit`, `cut_ties`, `missing_part` and `others` in words; absent if the ranking is complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     warning: Option<String>,
+}
+
+/// One round of an instant runoff.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = RunoffRound)]
+struct RoundJson {
+    /// Ballots that have lost all their choices.
+    exhausted: i64,
 }
 
 /// One row of a ranking.
@@ -118,6 +148,12 @@ struct RowJson {
     /// Values in the tallies that break ties; null where the row has none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     then: Vec<Option<ValueJson>>,
+    /// What the row gets from each part of a combined ranking, with its weight; null where it gets nothing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    parts: Vec<Option<ValueJson>>,
+    /// Votes in each round of a runoff that the row was in.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    rounds: Vec<i64>,
 }
 
 /// A row whose ballots lack the value, or that occurs only in a tally that breaks ties.
@@ -128,6 +164,9 @@ struct RowWithoutValue {
     /// Values in the tallies that break ties; null where the row has none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     then: Vec<Option<ValueJson>>,
+    /// What the row gets from each part of a combined ranking; null where it gets nothing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    parts: Vec<Option<ValueJson>>,
 }
 
 /// Value of a row in a tally that breaks ties, with the same fields as in the row.
@@ -217,7 +256,10 @@ impl From<&Ranking> for RankingJson {
         let mut json = Self {
             by: ranking.by.clone(),
             order,
+            missing_part: ranking.missing_part.clone(),
+            period: ranking.period.clone(),
             then: ranking.then.clone(),
+            ties: ranking.first_wins_ties.then(|| "first".to_owned()),
             others,
             size,
             total: Some(ranking.total).filter(|total| *total > size),
@@ -245,20 +287,36 @@ impl From<&Ranking> for RankingJson {
                 json.drop_extremes = drops_extremes;
             }
             RankingKind::Best(field) => json.best = Some(field),
+            RankingKind::Points(points) => json.points = points,
+            RankingKind::Runoff { exhausted } => {
+                json.rounds = exhausted
+                    .into_iter()
+                    .map(|exhausted| RoundJson { exhausted })
+                    .collect();
+            }
+            RankingKind::Combined(parts) => json.parts = parts,
         }
 
         for RankingRow {
             key,
             place,
             value,
-            then,
+            columns,
             is_only_listed,
         } in ranking.rows.iter().cloned()
         {
-            let then = then
-                .into_iter()
-                .map(|value| value.map(ValueJson::from))
-                .collect();
+            let (mut then, mut parts, mut rounds) = (vec![], vec![], vec![]);
+            let columns = columns.into_iter();
+            match ranking.kind {
+                RankingKind::Runoff { .. } => {
+                    rounds.extend(columns.flatten().map(|votes| votes.units))
+                }
+                RankingKind::Combined(_) => {
+                    parts.extend(columns.map(|value| value.map(ValueJson::from)))
+                }
+                _ => then.extend(columns.map(|value| value.map(ValueJson::from))),
+            }
+
             match value.map(ValueJson::from) {
                 _ if is_only_listed => {
                     json.without_ballots.push(key.concat());
@@ -278,13 +336,36 @@ impl From<&Ranking> for RankingJson {
                         count,
                         text,
                         then,
+                        parts,
+                        rounds,
                     });
                 }
-                None => json.without_value.push(RowWithoutValue { key, then }),
+                None => json
+                    .without_value
+                    .push(RowWithoutValue { key, then, parts }),
             }
         }
         json
     }
+}
+
+/// Returns the further columns of a row, which has at most one of these lists.
+fn read_columns(
+    then: Vec<Option<ValueJson>>,
+    parts: Vec<Option<ValueJson>>,
+    rounds: Vec<i64>,
+) -> Result<Vec<Option<RowValue>>, &'static str> {
+    let values = then
+        .into_iter()
+        .chain(parts)
+        .map(|value| value.map(RowValue::try_from).transpose());
+    values
+        .chain(
+            rounds
+                .into_iter()
+                .map(|votes| Ok(Some(RowValue::whole(votes)))),
+        )
+        .collect()
 }
 
 impl TryFrom<RankingJson> for Ranking {
@@ -322,14 +403,14 @@ impl TryFrom<RankingJson> for Ranking {
                 drops_extremes: json.drop_extremes,
             },
             (.., Some(field)) => RankingKind::Best(field),
+            _ if !json.points.is_empty() => RankingKind::Points(json.points),
+            _ if !json.parts.is_empty() => RankingKind::Combined(json.parts),
+            _ if !json.rounds.is_empty() => RankingKind::Runoff {
+                exhausted: json.rounds.iter().map(|round| round.exhausted).collect(),
+            },
             _ => RankingKind::Count,
         };
-        let read_then = |values: Vec<Option<ValueJson>>| {
-            values
-                .into_iter()
-                .map(|value| value.map(RowValue::try_from).transpose())
-                .collect::<Result<_, _>>()
-        };
+
         let mut rows = Vec::with_capacity(json.rows.len());
         for RowJson {
             key,
@@ -339,6 +420,8 @@ impl TryFrom<RankingJson> for Ranking {
             count,
             text,
             then,
+            parts,
+            rounds,
         } in json.rows
         {
             let value = Some(
@@ -355,11 +438,16 @@ impl TryFrom<RankingJson> for Ranking {
                 key,
                 place,
                 value,
-                then: read_then(then)?,
+                columns: read_columns(then, parts, rounds)?,
                 is_only_listed: false,
             });
         }
-        let place = (kind == RankingKind::Count).then(|| json.last_rank.unwrap_or(size as u64 + 1));
+
+        let counts_zero = matches!(
+            kind,
+            RankingKind::Count | RankingKind::Points(_) | RankingKind::Runoff { .. }
+        );
+        let place = counts_zero.then(|| json.last_rank.unwrap_or(size as u64 + 1));
         let listed = RankingRow {
             place,
             value: place.map(|_| RowValue::whole(0)),
@@ -371,10 +459,10 @@ impl TryFrom<RankingJson> for Ranking {
             key: vec![value],
             ..listed.clone()
         }));
-        for RowWithoutValue { key, then } in json.without_value {
+        for RowWithoutValue { key, then, parts } in json.without_value {
             rows.push(RankingRow {
                 key,
-                then: read_then(then)?,
+                columns: read_columns(then, parts, vec![])?,
                 ..RankingRow::default()
             });
         }
@@ -384,6 +472,9 @@ impl TryFrom<RankingJson> for Ranking {
             kind,
             order,
             then,
+            first_wins_ties: json.ties.is_some(),
+            period: json.period,
+            missing_part: json.missing_part,
             is_duration,
             min_ballots,
             gaps,

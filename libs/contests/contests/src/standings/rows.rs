@@ -8,7 +8,8 @@ use crate::{
     catch_up::Cut,
     definition::{BallotField, Measure, Order, Tally},
     ledger::{
-        KEY_SEPARATOR, MISSING_PREFIX, NON_POSITIVE_PREFIX, combine_amounts, list_value_counters,
+        KEY_SEPARATOR, MISSING_PREFIX, Moment, NON_POSITIVE_PREFIX, combine_amounts,
+        list_value_counters,
     },
     text_map::TextMap,
 };
@@ -21,7 +22,7 @@ const MIN_VALUES_TO_DROP: i64 = 3;
 pub(super) struct Fraction {
     pub(super) numerator: i64,
     /// Positive; 1 unless the value is an average.
-    denominator: i64,
+    pub(super) denominator: i64,
     /// In an average or a sum with `min_ballots`, the number of values, including dropped ones.
     pub(super) count: i64,
     /// True if a missing result makes the value better than it should be.
@@ -120,6 +121,8 @@ pub(super) struct Cell<'k> {
     pub(super) key: &'k str,
     /// `None` if none of its ballots has a value.
     pub(super) value: Option<Fraction>,
+    /// When it has reached that value, if that breaks ties.
+    pub(super) reached: Option<Moment>,
 }
 
 /// The counters with one name.
@@ -145,6 +148,7 @@ pub(super) struct Column<'c> {
     further: Vec<(i64, NamedCounters<'c>)>,
     missing: NamedCounters<'c>,
     non_positive: NamedCounters<'c>,
+    moments: &'c TextMap<Moment>,
     is_shortest_time: bool,
     /// Amount of the keys beyond the tally's limit.
     pub(super) others: Option<i64>,
@@ -167,6 +171,7 @@ impl<'c> Column<'c> {
             further: further.map(|one| (one.sign, select(one.name))).collect(),
             missing: select(format!("{MISSING_PREFIX}{}", tally.name)),
             non_positive: select(format!("{NON_POSITIVE_PREFIX}{}", tally.name)),
+            moments: counters.select_moments(&tally.name),
             is_shortest_time: tally.ranks_shortest_time(&definition.fields),
             others,
             default: (tally.measure == Measure::Count && others.is_none())
@@ -182,7 +187,11 @@ impl<'c> Column<'c> {
 
         // A value is missing while the search for the next best one has no result.
         let (Some((key, own)), Some(further)) = (self.own.combine(keys), further.collect()) else {
-            return missing.map(|(key, _)| Cell { key, value: None });
+            return missing.map(|(key, _)| Cell {
+                key,
+                value: None,
+                reached: None,
+            });
         };
 
         let counters = RowCounters {
@@ -195,13 +204,24 @@ impl<'c> Column<'c> {
                 .map_or(0, |(_, amount)| amount),
         };
         let value = Fraction::compute(self.tally, &counters, self.is_shortest_time);
-        Some(Cell { key, value })
+        let moments = keys.iter().filter_map(|key| self.moments.get(key).copied());
+        Some(Cell {
+            key,
+            value,
+            reached: moments.reduce(Moment::combine),
+        })
     }
 
     /// Returns the keys whose counters differ in another state of this tally, some of them repeatedly.
     pub(super) fn list_changed_keys(&self, other: &Self) -> impl Iterator<Item = &'c str> {
         let pairs = self.list_amounts().zip(other.list_amounts());
-        pairs.flat_map(|(old, new)| old.list_changes(new).map(|(key, ..)| key))
+        let moments = self
+            .moments
+            .list_changes(other.moments)
+            .map(|(key, ..)| key);
+        pairs
+            .flat_map(|(old, new)| old.list_changes(new).map(|(key, ..)| key))
+            .chain(moments)
     }
 
     fn list_amounts(&self) -> impl Iterator<Item = &'c TextMap<i64>> {

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     Definition,
     definition::{BallotField, Tally},
-    ledger::{KEY_SEPARATOR, OTHERS_KEY},
+    ledger::{KEY_SEPARATOR, Moment, OTHERS_KEY},
     spelling::normalized,
     text_map::TextMap,
 };
@@ -62,6 +62,9 @@ pub(super) struct SortedRow {
     pub(super) value: Option<Fraction>,
     /// Values in the tallies that break ties.
     pub(super) then: Vec<Option<Fraction>>,
+    /// False if it is only listed, also in those tallies.
+    pub(super) has_ballots: bool,
+    reached: Option<Moment>,
 }
 
 /// Computes single rows of a tally from one state of the counters.
@@ -159,6 +162,8 @@ impl<'c> RowReader<'c> {
             group,
             value,
             then: then.collect(),
+            has_ballots: cells.iter().any(Option::is_some),
+            reached: cells[0].and_then(|cell| cell.reached),
         })
     }
 
@@ -174,6 +179,17 @@ impl<'c> RowReader<'c> {
                 Some(value) => value.push_sort_key(&mut key, column.tally.order),
                 None => key.push(NO_NUMBER),
             }
+        }
+
+        match row.reached.map(|moment| moment.order) {
+            Some((time, batch, position)) => {
+                let (high, low) = batch.as_u64_pair();
+                for number in [time.into(), high.into(), low.into(), position.into()] {
+                    push_integer(&mut key, number);
+                }
+            }
+            None if self.tally.first_wins_ties => key.push(NO_NUMBER),
+            None => {}
         }
 
         key.push(RANK_END);

@@ -7,6 +7,7 @@ use crate::{
     Definition,
     definition::{BallotField, Measure},
     ledger::KEY_SEPARATOR,
+    period::PeriodLength,
     text_map::TextMap,
 };
 
@@ -14,12 +15,21 @@ use crate::{
 const FORM_END: char = '\0';
 
 /// How often each text of a field was typed in each way.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Spellings {
+    /// Period of the tallies that its counters have.
+    period: Option<PeriodLength>,
     uses: TextMap<i64>,
 }
 
 impl Spellings {
+    pub(super) fn new(period: Option<PeriodLength>) -> Self {
+        Self {
+            period,
+            uses: TextMap::default(),
+        }
+    }
+
     /// Follows the tally that says most about the field, so that all rankings show the same spellings.
     pub(super) fn update(
         &mut self,
@@ -28,7 +38,10 @@ impl Spellings {
         old: &Counters,
         new: &Counters,
     ) {
-        let tallies = definition.tallies.iter();
+        let tallies = definition
+            .tallies
+            .iter()
+            .filter(|tally| tally.period == self.period && !tally.is_combined());
         let with_field = tallies
             .filter_map(|tally| Some((tally, tally.by.iter().position(|own| *own == field)?)));
         let is_sum = |measure| matches!(measure, Measure::Sum(_));

@@ -66,7 +66,7 @@ impl Counts {
     /// Adds one entry, which must not be included yet.
     pub fn add_entry(&mut self, entry: &LedgerEntry) {
         self.totals.add_entry(entry);
-        for increment in &entry.increments {
+        for increment in entry.list_kept_increments() {
             self.add(&increment.counter_name(), increment.amount);
         }
     }
@@ -75,7 +75,7 @@ impl Counts {
     pub fn add_ballot(&mut self, definition: &Definition, values: &[FieldValue<'_>]) {
         self.totals.counted += 1;
         for tally in &definition.tallies {
-            for increment in count_tally(tally, &definition.fields, [values].into_iter()) {
+            for increment in count_tally(tally, &definition.fields, [(0, values)]) {
                 self.add(&increment.counter_name(), increment.amount);
             }
         }

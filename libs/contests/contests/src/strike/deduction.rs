@@ -6,10 +6,10 @@ use uuid::{Uuid, fmt::Simple};
 
 use super::effects::{BATCH_VALUES, EFFECTS, MARKS, RULING_COUNT};
 use crate::{
-    LedgerEntry,
+    Increment, LedgerEntry,
     ledger::{KEY_SEPARATOR, MAXIMUM_PREFIX, NON_POSITIVE_PREFIX, SUM_PREFIX, list_counters},
     spelling::normalized,
-    standings::Counts,
+    standings::{Counters, Counts},
 };
 
 /// Finds the next best values where the best one is struck. A counter keeps only the highest value, so the search needs
@@ -51,6 +51,63 @@ impl BestValueSearch {
                 *highest = increment.amount.max(*highest);
             }
         }
+    }
+}
+
+/// Names of the counters that rulings write. Their keys begin with the batch of a ballot.
+const NOTES: [&str; 3] = [MARKS, EFFECTS, BATCH_VALUES];
+
+/// What the rulings of a round have noted, for readers who add up the ledger themselves.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct StrikeNotes(Counters);
+
+impl StrikeNotes {
+    pub(crate) fn new(counts: &Counts) -> Self {
+        let mut notes = Counters::default();
+        notes.adopt(&counts.counters, |name| NOTES.contains(&name));
+        Self(notes)
+    }
+
+    /// Returns what remains of the increments of an entry for this batch without its struck ballots. `None` if no ruling
+    /// concerns the batch.
+    pub(crate) fn deduct_from(
+        &self,
+        batch: Uuid,
+        increments: &[&Increment],
+    ) -> Option<Vec<Increment>> {
+        let batch = batch.simple().to_string();
+        let mut counts = Counts::default();
+        for name in NOTES {
+            for (rest, amount) in self.0.select(name).list_prefixed(batch.clone()) {
+                counts
+                    .counters
+                    .insert(format!("{name}{KEY_SEPARATOR}{batch}{rest}"), *amount);
+            }
+        }
+        if counts.counters.is_empty() {
+            return None;
+        }
+
+        let names = Vec::from_iter(
+            increments
+                .iter()
+                .map(|one| normalized(&one.counter_name()).into_owned()),
+        );
+        counts
+            .counters
+            .extend(names.iter().zip(increments.iter().map(|one| one.amount)));
+        counts.deduct_effects(Some(&counts.plan_search()));
+
+        let rest = increments
+            .iter()
+            .zip(&names)
+            .filter_map(|(increment, name)| {
+                Some(Increment {
+                    amount: *counts.counters.get(name)?,
+                    ..Increment::clone(increment)
+                })
+            });
+        Some(rest.collect())
     }
 }
 
@@ -153,11 +210,16 @@ impl Counts {
         }
         self.totals
             .set_aside(self.list_struck().len() as u64, rulings);
+        self.deduct_effects(search);
+    }
+
+    fn deduct_effects(&mut self, search: Option<&BestValueSearch>) {
         let (highest, added): (Vec<_>, Vec<_>) = self
             .list_effects()
             .into_iter()
             .partition(|effect| effect.counter.starts_with(MAXIMUM_PREFIX));
         let next_best = search
+            .filter(|search| !search.is_needless())
             .map(|search| self.find_next_best(search, &highest))
             .unwrap_or_default();
         for counter in self.plan_search().wanted.into_keys() {

@@ -108,13 +108,14 @@ pub struct CountedBatch<'a> {
 impl<'a> CountedBatch<'a> {
     /// Returns true if [`CountedBatch::new`] needs the ballots.
     pub fn needs_ballots(definition: &Definition) -> bool {
-        definition
-            .tallies
-            .iter()
-            .any(|tally| matches!(tally.measure, Measure::Best(_)) || tally.drops_extremes)
+        definition.tallies.iter().any(|tally| {
+            matches!(tally.measure, Measure::Best(_))
+                || tally.drops_extremes
+                || tally.first_wins_ties
+        })
     }
 
-    /// Takes a batch's ledger entry, and the values of all its ballots that count.
+    /// Takes a batch's ledger entry, and the values of all its ballots that count, in their order.
     pub fn new(
         definition: &'a Definition,
         entry: &LedgerEntry,
@@ -128,7 +129,8 @@ impl<'a> CountedBatch<'a> {
         let mut frequencies = BTreeMap::<(String, i64), i64>::new();
         let added = ballots
             .iter()
-            .flat_map(|values| count_ballot(definition, values));
+            .enumerate()
+            .flat_map(|(position, values)| count_ballot(definition, position, values));
         for increment in added.filter(|increment| increment.tally.starts_with(MAXIMUM_PREFIX)) {
             *frequencies
                 .entry((increment.counter_name(), increment.amount))
@@ -153,10 +155,16 @@ impl<'a> CountedBatch<'a> {
         }
     }
 
-    /// Returns the counters that say what a [ballot](name_ballot) with these values has added.
-    pub fn list_effects(&mut self, ballot: &str, values: &[FieldValue<'_>]) -> Vec<Increment> {
+    /// Returns the counters that say what a [ballot](name_ballot) with these values has added. `position` is its
+    /// position among the ballots that [`CountedBatch::new`] has got, if it needed them.
+    pub fn list_effects(
+        &mut self,
+        ballot: &str,
+        position: usize,
+        values: &[FieldValue<'_>],
+    ) -> Vec<Increment> {
         let mut amounts = BTreeMap::<String, i64>::new();
-        for increment in count_ballot(self.definition, values) {
+        for increment in count_ballot(self.definition, position, values) {
             // A key beyond the tally's limit went to its others.
             let names = [
                 increment.counter_name(),
@@ -182,10 +190,14 @@ impl<'a> CountedBatch<'a> {
     }
 }
 
-fn count_ballot(definition: &Definition, values: &[FieldValue<'_>]) -> Vec<Increment> {
+fn count_ballot(
+    definition: &Definition,
+    position: usize,
+    values: &[FieldValue<'_>],
+) -> Vec<Increment> {
     let tallies = definition.tallies.iter();
     tallies
-        .flat_map(|tally| count_tally(tally, &definition.fields, [values].into_iter()))
+        .flat_map(|tally| count_tally(tally, &definition.fields, [(position, values)]))
         .collect()
 }
 

@@ -129,7 +129,7 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
         problems.push(Problem::error("missing", "enter the choices, one per line").at("choices"));
     }
     let mut max_choices = None;
-    if form.template == Template::SeveralChoices
+    if matches!(form.template, Template::SeveralChoices | Template::Ranked)
         && !form.max_choices.trim().is_empty()
         && !choices.is_empty()
     {

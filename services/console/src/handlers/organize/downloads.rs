@@ -33,6 +33,8 @@ pub struct DownloadQuery {
     tally: Option<String>,
     /// `None` is the current round.
     round: Option<Round>,
+    /// A date in the period of the ranking; `None` is the current one.
+    period: Option<String>,
 }
 
 pub async fn send_ranking(
@@ -41,7 +43,11 @@ pub async fn send_ranking(
     Query(asked): Query<DownloadQuery>,
 ) -> Result<Response, PageError> {
     let round = asked.round.map(|round| round.to_string());
-    let given = [("tally", &asked.tally), ("round", &round)];
+    let given = [
+        ("tally", &asked.tally),
+        ("round", &round),
+        ("period", &asked.period),
+    ];
     let query: Vec<_> = given
         .iter()
         .filter_map(|(key, value)| Some((*key, value.as_deref()?)))
@@ -68,11 +74,20 @@ pub async fn send_ranking(
     }
 
     // A table has no room for a warning.
-    let subject = if is_complete {
-        tally.clone()
-    } else {
-        format!("{tally}-incomplete")
-    };
+    let mut subject = tally.clone();
+    if let Some(period) = &ranking.period {
+        let numbers = period
+            .label
+            .split(|character: char| !character.is_ascii_digit());
+        subject.extend(
+            numbers
+                .filter(|number| !number.is_empty())
+                .flat_map(|number| ["-", number]),
+        );
+    }
+    if !is_complete {
+        subject += "-incomplete";
+    }
     Ok(send_table(
         &name_file(&standings.contest, asked.round, &subject),
         &table,
@@ -80,7 +95,8 @@ pub async fn send_ranking(
 }
 
 /// Sends the log page by page. An error on the first page is an error page. A later one aborts the response, so that
-/// the browser reports a failed download.
+/// the browser reports a failed download. If the order of the ballots can decide a place, the oldest comes first, so that the
+/// file can be cast again.
 pub async fn send_ballots(
     reader: PageReader,
     Path(name): Path<String>,
@@ -99,7 +115,11 @@ pub async fn send_ballots(
         BallotTable::new(&definition, true).format_heading()
     );
     let file_name = name_file(&definition.name, asked.round, "ballots");
-    let lines = log.stream_pages(first).map_ok(move |page| {
+    let is_oldest_first = definition.ranks_by_order();
+    let lines = log.stream_pages(first).map_ok(move |mut page| {
+        if is_oldest_first {
+            page.ballots.reverse();
+        }
         let table = BallotTable::new(&definition, true);
         String::from_iter(
             page.ballots
@@ -107,6 +127,15 @@ pub async fn send_ballots(
                 .map(|ballot| table.format_ballot(ballot)),
         )
     });
+    if is_oldest_first {
+        let pages: Vec<String> = lines.try_collect().await?;
+        let parts = [heading].into_iter().chain(pages.into_iter().rev());
+        return Ok(send_file(
+            &file_name,
+            Body::from_stream(stream::iter(parts.map(Ok::<_, Error>))),
+        ));
+    }
+
     let lines = lines.inspect_err(|error| tracing::warn!(%error, "download of ballots aborted"));
     Ok(send_file(
         &file_name,

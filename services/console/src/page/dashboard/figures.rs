@@ -36,7 +36,7 @@ pub(super) fn render_figures(page: &ContestPage) -> Html {
             }
             @for tally in page.tallies().filter(|tally| tally.choose_chart() == ChartKind::Figure) {
                 div #{ "tally-" (tally.rules.name) } {
-                    dt { (tally.title()) }
+                    dt { (tally.title()) @if let Some(period) = &tally.ranking.period { " (" (period.label) ")" } }
                     dd { (format_value(tally.ranking.rows.first().and_then(|row| row.value.as_ref()))) }
                 }
             }

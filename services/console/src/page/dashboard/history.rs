@@ -47,6 +47,10 @@ pub fn render_course(page: &ContestPage, corner: &Html) -> Html {
     let Some((board, history)) = page.board().zip(page.history.as_ref()) else {
         return html! {};
     };
+    if !page.definition.has_history() {
+        return html! {};
+    }
+
     let content = match find_range(history, page.period) {
         Some(range) => render_rows(board, history, range),
         None => html! { p.soft { "The chart begins with the next ballots." } },
@@ -57,7 +61,10 @@ pub fn render_course(page: &ContestPage, corner: &Html) -> Html {
 fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 2]) -> Html {
     let decimals = history.decimals.unwrap_or(0);
     let scale = decimal::scale(decimals) as f64;
-    let is_count = board.ranking.kind == RankingKind::Count;
+    let is_count = matches!(
+        board.ranking.kind,
+        RankingKind::Count | RankingKind::Points(_) | RankingKind::Runoff { .. }
+    );
     // Such a history has the whole board, so a row without a value had no ballots yet. Only in a count is that 0.
     let starts_at_zero = is_count && history.list_rows().count() < MAX_HISTORY_ROWS;
     let to_line = |row: &RowHistory| {

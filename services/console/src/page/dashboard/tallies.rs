@@ -33,6 +33,10 @@ pub fn render_tally(tally: TitledTally<'_>, corner: &Html) -> Html {
     // These charts add up rows, so they would be wrong with only the first ones.
     let is_whole = rows.len() >= tally.ranking.total && tally.ranking.others.is_none();
     let chart = match tally.choose_chart() {
+        _ if tally.ranking.missing_part.is_some() => Some(html! {}),
+        _ if tally.ranking.period.is_some() && tally.ranking.size == 0 => {
+            Some(html! { p.soft { "No ballots in this period." } })
+        }
         ChartKind::Table => Some(render_table(tally, shown, None)),
         ChartKind::Shares if is_whole => Some(render_ring(tally)),
         ChartKind::Distribution(part) if is_whole => render_distribution(tally, part),
@@ -82,7 +86,7 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Html {
             .into_iter()
             .collect();
         let later = row
-            .then
+            .columns
             .iter()
             .map(|value| format!("· {}", format_value(value.as_ref())));
         let detail = scores

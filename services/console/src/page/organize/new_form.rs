@@ -14,7 +14,7 @@ use super::{
     render_page,
 };
 
-const TEMPLATES: [RadioButton<Template>; 5] = [
+const TEMPLATES: [RadioButton<Template>; 6] = [
     (
         Template::OneChoice,
         "one-choice",
@@ -26,6 +26,12 @@ const TEMPLATES: [RadioButton<Template>; 5] = [
         "several-choices",
         "Several choices",
         "Each voter ticks several.",
+    ),
+    (
+        Template::Ranked,
+        "ranked",
+        "Ranked",
+        "Each voter puts the choices in order. An instant runoff decides.",
     ),
     (
         Template::OpenAnswer,
@@ -114,7 +120,7 @@ const FIELDS: [(&str, &str, &str); 9] = [
     (
         "max_choices",
         "Maximum choices per ballot",
-        "Optional. By default, a voter may tick all.",
+        "Optional. By default, a voter may pick all.",
     ),
     (
         "judges",

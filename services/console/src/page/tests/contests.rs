@@ -110,6 +110,7 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
                 &standings,
                 &form.definition.tallies[0],
                 &[EVIL.into()],
+                None,
                 Some(""),
             )
             .into_string(),

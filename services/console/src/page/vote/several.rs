@@ -1,4 +1,4 @@
-//! Field in which a voter ticks several choices.
+//! Field in which a voter ticks several choices, or puts them in order.
 
 use contests::definition::{BallotField, CHOICE_SEPARATOR};
 use maud::{Html, html};
@@ -8,10 +8,10 @@ use super::{
     inputs::{describe_privacy, description_ids, render_faults, typed_text},
 };
 
-/// End of the name of a checkbox. Names of fields have no dots.
+/// End of the name of a checkbox, or of the list for one place. Names of fields have no dots.
 const TICKED: &str = ".ticked";
 
-/// Renders one checkbox per choice. `None` if a ballot has one value in this field.
+/// Renders one checkbox per choice, or one list per place. `None` if a ballot has one value in this field.
 pub(super) fn render_several(form: &VoteForm, field: &BallotField) -> Option<Html> {
     let name = field.name.as_str();
     let values = field.field_type.values();
@@ -21,15 +21,27 @@ pub(super) fn render_several(form: &VoteForm, field: &BallotField) -> Option<Htm
         fieldset id={ "f-" (name) } aria-describedby=[description_ids(form, name, true)] {
             legend { (form.definition.caption_field(name)) }
             p.hint id={ "h-" (name) } {
-                "Pick up to " (most) ". "
+                @if field.is_ranked { "Put up to " (most) " in order, your favorite first. " } @else { "Pick up to " (most) ". " }
                 @if field.draw { "If you pick none, Marea draws one at random. " } @else if field.optional { "Optional. " }
                 (describe_privacy(form, name))
             }
-            div.options {
-                @for value in values {
-                    label {
-                        input type="checkbox" name={ (name) (TICKED) } value=(value) checked[ticked.contains(&value.as_str())];
-                        span { (value) }
+            @if field.is_ranked {
+                @for place in 1..=most {
+                    label.place {
+                        span { "Place " (place) }
+                        select name={ (name) (TICKED) } {
+                            option value="" { "–" }
+                            @for value in values { option value=(value) selected[ticked.get(place - 1) == Some(&value.as_str())] { (value) } }
+                        }
+                    }
+                }
+            } @else {
+                div.options {
+                    @for value in values {
+                        label {
+                            input type="checkbox" name={ (name) (TICKED) } value=(value) checked[ticked.contains(&value.as_str())];
+                            span { (value) }
+                        }
                     }
                 }
             }
@@ -38,7 +50,7 @@ pub(super) fn render_several(form: &VoteForm, field: &BallotField) -> Option<Htm
     })
 }
 
-/// Replaces the ticked checkboxes of each field by one input with all choices.
+/// Replaces the ticked checkboxes or the places of each field by one input with all choices.
 pub(super) fn join_ticked(sent: Vec<(String, String)>) -> Vec<(String, String)> {
     let mut joined: Vec<(String, String)> = Vec::new();
     for (name, value) in sent {

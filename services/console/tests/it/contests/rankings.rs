@@ -1,4 +1,4 @@
-//! Decimals, best values and several choices on the pages of a contest without an audience.
+//! Decimals, best values, several choices and ranked ones on the pages of a contest without an audience.
 
 use super::{organizer::Organizer, world::World};
 use crate::pages::header;
@@ -14,6 +14,71 @@ fields:
 tallies:
   times: {by: [runner], best: seconds, order: ascending}
 ";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_pages_show_rounds_parts_and_periods_of_ballots_from_the_form() {
+    let organizer = Organizer {
+        world: World::new().await,
+        token: String::new(),
+    };
+    let file = include_str!("../../../../../docs/samples/festival/festival.yaml");
+    assert_eq!(
+        header(&organizer.paste_file(file).await, "location"),
+        "/organize/contests/festival"
+    );
+
+    let orders = [
+        ["Quetzal", ""],
+        ["Quetzal", ""],
+        ["Sol Negro", ""],
+        ["Sol Negro", ""],
+        ["Luna Roja", "Sol Negro"],
+        ["", "Quetzal"],
+        ["Marea Alta", ""],
+    ];
+    for (number, [first, second]) in orders.into_iter().enumerate() {
+        let id = number.to_string();
+        let fields = [
+            ("id", id.as_str()),
+            ("role", "audience"),
+            ("bands.ticked", first),
+            ("bands.ticked", second),
+        ];
+        assert_eq!(
+            organizer
+                .send("/standings/festival/vote", &fields)
+                .await
+                .status(),
+            303
+        );
+    }
+
+    let page = organizer
+        .wait_for("/standings/festival", "id=\"counted\">7<")
+        .await;
+    for part in [
+        ">Round 2<",
+        ">out<",
+        "No choice left",
+        ">Jury<",
+        ">Audience<",
+        ">25.00<",
+        "(America/Guatemala)",
+    ] {
+        assert!(page.contains(part), "{part}: {page}");
+    }
+    let (_, earlier) = organizer
+        .read("/standings/festival/tallies/today?period=2026-01-01")
+        .await;
+    assert!(
+        earlier.contains("Day 2026-01-01 (America/Guatemala) has no ballots")
+            && earlier.contains("Next day"),
+        "{earlier}"
+    );
+    organizer
+        .wait_for("/standings/festival/ballots", ">2. Quetzal<")
+        .await;
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_judge_sends_a_time_with_a_decimal_comma_and_several_choices() {

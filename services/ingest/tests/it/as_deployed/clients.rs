@@ -413,7 +413,13 @@ fn score(id: Option<String>, random: &mut StdRng) -> BallotToCast {
 }
 
 fn limited_vote(voter: &str, n: usize, random: &mut StdRng) -> BallotToCast {
-    let fields = json!({"choice": choose_one(&["one", "two", "three"], random), "weight": random.random_range(1..10)});
+    // `two` leads after the first round of a runoff, and `one` wins the second.
+    let order = match random.random_range(0..100) {
+        0..37 => "one;two",
+        37..77 => "two",
+        _ => "three;one",
+    };
+    let fields = json!({"choice": choose_one(&["one", "two", "three"], random), "weight": random.random_range(1..10), "order": order});
     BallotToCast {
         id: Some(format!("{voter}-{n}")),
         voter: Some(voter.to_owned()),

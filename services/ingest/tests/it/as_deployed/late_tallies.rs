@@ -22,7 +22,7 @@ fn write_file(copies: u32) -> String {
     let late: String = (1..=copies)
         .map(|number| format!("  late_{number}: {{by: [choice], sum: weight}}\n"))
         .collect();
-    LIMITED.replace("voters:", &format!("{late}voters:"))
+    LIMITED.replace("board:", &format!("{late}board:"))
 }
 
 /// Adds the tallies during `time`, and checks the standings of every tally process until `end`.

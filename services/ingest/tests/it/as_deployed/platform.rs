@@ -20,9 +20,16 @@ kind: votes
 fields:
   choice: {type: string, values: [one, two, three]}
   weight: {type: integer, min: 1, max: 9}
+  order: {type: string, values: [one, two, three], ranked: true, optional: true}
 tallies:
+  hourly: {by: [choice], period: hour}
+  earliest: {by: [choice], best: weight, ties: first}
+  runoff: {by: [order], runoff: true}
+  points: {by: [order], points: [3, 1]}
+  total: {combine: {points: {weight: 2}, weights: {}}}
   choices: {by: [choice]}
   weights: {by: [choice], sum: weight}
+board: choices
 voters: {required: true, max_ballots: 3}
 ";
 /// Ballots per voter that count in [`LIMITED`].

@@ -17,6 +17,7 @@ use super::{
     closes::Closes,
     codes, faults, jury, late_tallies,
     platform::{Platform, Timing, create_random, read_setting},
+    rankings,
 };
 
 /// Default duration of the faults.
@@ -133,6 +134,7 @@ async fn cast_under_faults(redis: impl Future<Output = Option<RedisCluster>>) {
     let check_began = Instant::now();
     clients.check_results().await;
     Box::pin(late_tallies::check_tallies(platform)).await;
+    Box::pin(rankings::check_rankings(platform)).await;
     Box::pin(codes::check_codes(platform, codes)).await;
     Box::pin(jury::check_scores(platform, &scores)).await;
     Box::pin(closes.check_under_faults(&mut close_random)).await;

@@ -6,7 +6,10 @@ use std::{
     time::Duration,
 };
 
-use contests::{Definition, definition::ExpectedValue};
+use contests::{
+    Definition,
+    definition::{ExpectedValue, Method, Tally},
+};
 use serde_json::Value;
 use testkit::{Service, until};
 
@@ -179,8 +182,8 @@ impl Clients {
                         .get_json(tally, &format!("{name}/standings"))
                         .await?,
                 );
-                // Tallies that were added later have a check of their own.
-                found.retain(|(tally, _), _| definition.find_tally(tally).is_some());
+                // Other tallies, and those that were added later, have checks of their own.
+                found.retain(|(tally, _), _| definition.find_tally(tally).is_some_and(is_plain));
                 let differ: Vec<_> = expected
                     .iter()
                     .filter(|(key, value)| found.get(key) != Some(value))
@@ -257,12 +260,16 @@ fn check_voter_limits(definition: &Definition, log: &HashMap<String, Value>) -> 
     }
 }
 
-/// Counts the rows as the contest defines.
+fn is_plain(tally: &Tally) -> bool {
+    tally.method == Method::Measured && tally.period.is_none() && !tally.first_wins_ties
+}
+
+/// Counts the rows as the plain tallies of the contest define.
 fn count_rows(definition: &Definition, log: &HashMap<String, Value>) -> Counters {
     let mut counters = Counters::new();
     let field = |row: &Value, at: usize| row["fields"][&definition.fields[at].name].clone();
     for row in log.values().filter(|row| row["verdict"] == "counted") {
-        for tally in &definition.tallies {
+        for tally in definition.tallies.iter().filter(|tally| is_plain(tally)) {
             let is_counted = tally
                 .conditions
                 .iter()

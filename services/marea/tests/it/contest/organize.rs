@@ -50,7 +50,7 @@ fn a_contest_is_created_renamed_and_withdrawn_without_a_file() {
 #[test]
 fn a_dry_run_prints_a_file_that_can_be_applied() {
     let live = Live::start(&[]);
-    for template in ["one-choice", "several-choices", "stars", "judges"] {
+    for template in ["one-choice", "several-choices", "ranked", "stars", "judges"] {
         live.write(
             "draft.yaml",
             ok(live.run(&format!("{CREATE} --template {template} --dry-run"))),

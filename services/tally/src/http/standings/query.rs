@@ -5,6 +5,7 @@ use bootstrap::{HttpError, http::Query};
 use contests::{
     Definition, Round,
     definition::MAX_TEXT_LENGTH,
+    period::PeriodDate,
     standings::{
         DEFAULT_NEIGHBORS, MAX_REQUESTED_ROWS, MAX_RETURNED_ROWS, StandingsFilter, Surroundings,
     },
@@ -43,6 +44,9 @@ pub struct StandingsQuery {
     /// Number of a round, from 1. Default: the current one.
     #[param(value_type = Option<u32>, nullable = false, minimum = 1)]
     pub(super) round: Option<Round>,
+    /// A date in the period to show, in the contest's time zone: `2027-01-08`, `2027-01-08T14` for an hour, or a time with an offset.
+    #[param(value_type = Option<String>, nullable = false)]
+    pub(super) period: Option<PeriodDate>,
 }
 
 /// Reads `key` by itself, because a struct cannot have a repeated parameter.
@@ -104,6 +108,21 @@ impl StandingsQuery {
         let name = name.unwrap_or(&definition.tallies[definition.board].name);
         let missing = || HttpError::not_found(format!("the contest has no tally `{name}`"));
         let tally = definition.find_tally(name).ok_or_else(missing)?;
+
+        let is_one = self.tally.is_some() || !self.key.is_empty();
+        let shown = if is_one {
+            std::slice::from_ref(tally)
+        } else {
+            &definition.tallies
+        };
+        if self.period.is_some() && !shown.iter().any(|tally| definition.may_have_periods(tally)) {
+            let message = if is_one {
+                format!("the tally `{name}` has no `period`")
+            } else {
+                "no tally has a `period`".to_owned()
+            };
+            return Err(HttpError::invalid_parameter("period", message));
+        }
 
         if self.key.is_empty() {
             let offset = self.offset.unwrap_or(0) as usize;

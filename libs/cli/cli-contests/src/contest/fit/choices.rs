@@ -1,6 +1,6 @@
-//! Notices columns in which a form has put all ticked boxes into one cell.
+//! Notices columns in which a form has put all ticked boxes into one cell, or the choices in a voter's order.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use contests::{
     ballot::split_at_commas,
@@ -11,21 +11,73 @@ use contests::{
 /// With commas, one in this many different cells must have several choices. Names such as `Hong Kong, China` are rarer.
 const CELLS_PER_LIST: usize = 5;
 
-/// Returns the choices in these different cells, if a separator seems to divide them.
-pub fn split_choices(cells: &BTreeSet<String>, separator: char) -> Option<Vec<String>> {
-    let split = |cell: &'_ String| -> Vec<String> {
-        let parts: Vec<&str> = if separator == ',' {
-            split_at_commas(cell).collect()
-        } else {
-            cell.split(separator).collect()
-        };
-        parts
-            .into_iter()
-            .map(str::trim)
-            .filter(|part| !part.is_empty())
-            .map(str::to_owned)
-            .collect()
+/// Returns the choices in one cell.
+pub fn split_cell(cell: &str, separator: char) -> Vec<String> {
+    let parts: Vec<&str> = if separator == ',' {
+        split_at_commas(cell).collect()
+    } else {
+        cell.split(separator).collect()
     };
+    parts
+        .into_iter()
+        .map(str::trim)
+        .filter(|part| !part.is_empty())
+        .map(str::to_owned)
+        .collect()
+}
+
+/// What the different cells of a column with lists say about their order.
+#[derive(Debug, Default)]
+pub struct ListOrders {
+    /// True if two choices occur in both orders.
+    pub do_differ: bool,
+    /// True if most lists have the same, greatest length, as when everybody ranks all choices, or the best three.
+    pub are_complete: bool,
+}
+
+impl ListOrders {
+    pub fn survey(cells: &BTreeSet<String>) -> Self {
+        let separator = if cells.iter().any(|cell| cell.contains(';')) {
+            ';'
+        } else {
+            ','
+        };
+        let mut neighbors = HashSet::new();
+        let mut lengths = BTreeMap::<usize, usize>::new();
+        for cell in cells {
+            let list = Vec::from_iter(
+                split_cell(cell, separator)
+                    .iter()
+                    .map(|choice| fold_typed(choice)),
+            );
+            *lengths.entry(list.len()).or_default() += 1;
+            neighbors.extend(
+                list.windows(2)
+                    .map(|pair| (pair[0].clone(), pair[1].clone())),
+            );
+        }
+
+        let mut pairs = neighbors.iter();
+        Self {
+            do_differ: pairs.any(|(one, other)| {
+                one != other && neighbors.contains(&(other.clone(), one.clone()))
+            }),
+            are_complete: lengths
+                .values()
+                .next_back()
+                .is_some_and(|longest| 4 * longest > 3 * cells.len()),
+        }
+    }
+}
+
+/// Returns the choices in these different cells, if a separator seems to divide them. Where the orders of the lists
+/// differ, no cell needs to have a choice alone.
+pub fn split_choices(
+    cells: &BTreeSet<String>,
+    separator: char,
+    do_orders_differ: impl FnOnce() -> bool,
+) -> Option<Vec<String>> {
+    let split = |cell: &String| split_cell(cell, separator);
 
     // Each choice in its first spelling, with the number of different cells that have it.
     let mut choices = BTreeMap::<String, (String, usize)>::new();
@@ -38,9 +90,14 @@ pub fn split_choices(cells: &BTreeSet<String>, separator: char) -> Option<Vec<St
 
     let (lists, single): (Vec<_>, Vec<_>) =
         cells.iter().map(split).partition(|parts| parts.len() > 1);
-    let is_choice = |part: &String| match separator {
-        ',' => single.iter().any(|alone| alone.first() == Some(part)),
-        _ => choices[&fold_typed(part)].1 > 1,
+    let needs_single = separator == ','
+        && !(single.is_empty() && lists.iter().any(|parts| parts.len() > 2) && do_orders_differ());
+    let is_choice = |part: &String| {
+        if needs_single {
+            single.iter().any(|alone| alone.first() == Some(part))
+        } else {
+            choices[&fold_typed(part)].1 > 1
+        }
     };
     let plausible = lists
         .iter()

@@ -2,18 +2,21 @@
 
 mod notes;
 
-use std::{cell::OnceCell, collections::BTreeSet};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use contests::{
     decimal::{self, MAX_DECIMALS},
     definition::{DEFAULT_TEXT_LENGTH, MAX_TEXT_LENGTH, MAX_VALUES, Measure},
     duration,
-    spelling::{fold_accents, join_lines},
+    spelling::{fold_accents, fold_typed, join_lines},
 };
 use serde_json::Value;
 
 use super::{
-    choices::split_choices,
+    choices::{ListOrders, split_cell, split_choices},
     numbers::{NumberSurvey, NumberType},
     survey::MAX_KEPT_ROWS,
 };
@@ -32,6 +35,20 @@ const PHONE_WORDS: [&str; 7] = [
     "telefono",
     "celular",
     "movil",
+];
+/// Words in the names of columns whose lists are in the voter's order, in the same languages.
+const ORDER_WORDS: [&str; 11] = [
+    "rank",
+    "ranked",
+    "ranking",
+    "order",
+    "preference",
+    "preferences",
+    "orden",
+    "ordena",
+    "preferencia",
+    "preferencias",
+    "clasifica",
 ];
 /// Fewest digits of a telephone number.
 const MIN_PHONE_DIGITS: usize = 7;
@@ -108,6 +125,11 @@ pub struct ColumnSurvey {
     last_number: Option<u64>,
     flags: u64,
     has_lists: bool,
+    /// Different lists of JSON, each joined by semicolons.
+    lists: BTreeSet<String>,
+    /// True if it is joined from one column per place.
+    pub has_places: bool,
+    orders: OnceCell<ListOrders>,
     longest: usize,
     /// Different values, up to the most rows that a tally can have.
     different: BTreeSet<String>,
@@ -172,12 +194,39 @@ impl ColumnSurvey {
     fn add_list(&mut self, items: &[Value]) {
         self.has_lists = true;
         self.filled += u64::from(!items.is_empty());
-        for item in items {
-            self.remember(
-                item.as_str()
-                    .map_or_else(|| item.to_string(), |text| text.trim().to_owned()),
-            );
+        let to_text = |item: &Value| {
+            item.as_str()
+                .map_or_else(|| item.to_string(), |text| text.trim().to_owned())
+        };
+        let texts = Vec::from_iter(items.iter().map(to_text));
+        if self.lists.len() < MAX_KEPT_VALUES && items.len() <= MAX_VALUES {
+            self.lists.insert(texts.join(";"));
         }
+        texts.into_iter().for_each(|text| self.remember(text));
+    }
+
+    fn survey_orders(&self) -> &ListOrders {
+        self.orders.get_or_init(|| {
+            ListOrders::survey(if self.has_lists {
+                &self.lists
+            } else {
+                &self.different
+            })
+        })
+    }
+
+    /// Returns true if a field of this type should keep the order of the lists. Some forms list ticked boxes in the order
+    /// of the clicks, so different orders alone do not show that.
+    pub fn is_ranked(&self, field_type: &FittingType) -> bool {
+        if !matches!(field_type, FittingType::Choices(_)) {
+            return false;
+        }
+        let orders = self.survey_orders();
+        let has_word = self
+            .words
+            .iter()
+            .any(|word| ORDER_WORDS.contains(&word.as_str()));
+        self.has_places || (orders.do_differ && (orders.are_complete || has_word))
     }
 
     fn remember(&mut self, text: String) {
@@ -188,6 +237,12 @@ impl ColumnSurvey {
     }
 
     pub fn find_type(&self, usage: ColumnUse) -> FittingType {
+        if self.has_places {
+            let choices = self.different.iter().flat_map(|cell| split_cell(cell, ';'));
+            let by_spelling =
+                BTreeMap::from_iter(choices.map(|choice| (fold_typed(&choice), choice)));
+            return FittingType::Choices(by_spelling.into_values().collect());
+        }
         if self.has_lists && (1..=MAX_VALUES).contains(&self.different.len()) {
             return FittingType::Choices(self.different.iter().cloned().collect());
         }
@@ -214,9 +269,11 @@ impl ColumnSurvey {
         }
 
         let is_list = |separator| {
-            self.first_text
-                .is_some()
-                .then(|| split_choices(&self.different, separator))?
+            self.first_text.is_some().then(|| {
+                split_choices(&self.different, separator, || {
+                    self.survey_orders().do_differ
+                })
+            })?
         };
         if self.longest <= MAX_TEXT_LENGTH
             && !self.is_personal()

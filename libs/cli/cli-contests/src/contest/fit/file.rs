@@ -109,8 +109,13 @@ fn write_field(
         FittingType::Flag => r#"type: string, values: ["true", "false"]"#.to_owned(),
         FittingType::Choices(values) => {
             let limit = count_fitting_choices(values);
+            let ranked = if column.is_ranked(field_type) {
+                ", ranked: true"
+            } else {
+                ""
+            };
             format!(
-                "type: string, values: {}, max_choices: {limit}, ignore_case: true",
+                "type: string, values: {}{ranked}, max_choices: {limit}, ignore_case: true",
                 json!(values)
             )
         }
@@ -170,6 +175,9 @@ fn write_tally(tally: &FittedTally, fields: &[FittedField<'_>]) -> String {
             .join(", ")
     );
     keys += &match ranking.measure {
+        Measure::Count if ranking.by.iter().any(|field| fields[*field].is_ranked()) => {
+            ", runoff: true".to_owned()
+        }
         Measure::Count => String::new(),
         Measure::Sum(field) => format!(", sum: {}", name(field)),
         Measure::Average(field) => format!(", average: {}", name(field)),

@@ -28,7 +28,7 @@ fn object(message: &str, hint: &str) -> CommandResult {
 /// Fails if the cells of a column that is counted have several choices which no field can separate.
 pub fn check_choices(column: &ColumnSurvey) -> CommandResult {
     let is_text = matches!(column.find_type(ColumnUse::Other), FittingType::Text { .. });
-    if is_text && split_choices(column.list_different(), '|').is_some() {
+    if is_text && split_choices(column.list_different(), '|', || false).is_some() {
         let message = format!(
             "`{}` has several choices per cell, which would count as one",
             column.heading

@@ -26,6 +26,12 @@ pub struct FittedField<'a> {
     pub is_personal: bool,
 }
 
+impl FittedField<'_> {
+    pub fn is_ranked(&self) -> bool {
+        self.column.is_ranked(&self.field_type)
+    }
+}
+
 /// Tally of the new contest.
 pub struct FittedTally {
     pub name: String,
@@ -102,7 +108,7 @@ impl<'a> ContestPlan<'a> {
             .concat()
         {
             let is_summable = matches!(plan.fields[column].field_type, FittingType::Number(number) if number.is_summable());
-            if is_summable && column != choices[0] {
+            if is_summable && column != choices[0] && !plan.fields[choices[0]].is_ranked() {
                 let count = Candidate::count(vec![choices[0]], Order::Descending);
                 plan.add_tally(Candidate {
                     measure: Measure::Average(column),

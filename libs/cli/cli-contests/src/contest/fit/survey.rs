@@ -70,7 +70,9 @@ impl FileSurvey {
             ..Self::default()
         };
         for name in records.list_columns() {
-            survey.find_column(name);
+            if let Some(column) = survey.find_column(name) {
+                column.has_places = records.has_places_of(name);
+            }
             survey.check_width()?;
         }
 

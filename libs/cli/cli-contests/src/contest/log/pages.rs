@@ -24,6 +24,10 @@ pub struct Pages<'a> {
     has_ended: bool,
     /// True for a secret vote, whose log has one page of any size.
     pub is_secret: bool,
+    /// True to turn the log around, so that a cast repeats the order of its ballots. All pages are read first.
+    pub is_oldest_first: bool,
+    /// Those pages as JSON, which needs less memory; the newest first.
+    unreturned: Vec<String>,
     /// Completes and checks the ballots of an export.
     pub check: Option<ExportCheck<'a>>,
 }
@@ -44,6 +48,8 @@ impl<'a> Pages<'a> {
             cursor: None,
             has_ended: false,
             is_secret: false,
+            is_oldest_first: false,
+            unreturned: vec![],
             check: None,
         }
     }
@@ -55,6 +61,23 @@ impl<'a> Pages<'a> {
 
     /// Returns the ballots of the next page. There is at least one page.
     pub async fn read_next(&mut self) -> Result<Option<Vec<LoggedBallot>>, Failure> {
+        if !self.is_oldest_first {
+            return self.read_older().await;
+        }
+
+        while let Some(mut ballots) = self.read_older().await? {
+            ballots.reverse();
+            self.unreturned
+                .push(serde_json::to_string(&ballots).map_err(Failure::failed)?);
+        }
+        let page = self
+            .unreturned
+            .pop()
+            .map(|json| serde_json::from_str(&json));
+        page.transpose().map_err(Failure::failed)
+    }
+
+    async fn read_older(&mut self) -> Result<Option<Vec<LoggedBallot>>, Failure> {
         if self.has_ended || self.left == 0 {
             return Ok(None);
         }

@@ -17,7 +17,7 @@ use crate::{decimal, duration, spelling::normalized};
 mod unit;
 
 /// Keys of a field.
-const KEYS: [&str; 15] = [
+const KEYS: [&str; 16] = [
     "type",
     "title",
     "max_length",
@@ -33,6 +33,7 @@ const KEYS: [&str; 15] = [
     "ignore_case",
     "round",
     "unit",
+    "ranked",
 ];
 /// Default `decimals` of a decimal field.
 const DEFAULT_DECIMALS: u8 = 2;
@@ -124,9 +125,7 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
     {
         reader.report_problem(at, "contradiction", "only a `decimal` can be rounded");
     }
-    let max_choices = map
-        .get("max_choices")
-        .and_then(|at| read_max_choices(reader, at, field_type.values()));
+    let (max_choices, is_ranked) = read_choices(reader, &map, field_type.values());
     let removed = map
         .get("removed")
         .map(|at| read_removed(reader, at, field_type.values()))
@@ -142,6 +141,7 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
         is_duration,
         rounds,
         max_choices,
+        is_ranked,
         renamed: vec![],
         removed,
         ignores_case: map
@@ -186,13 +186,32 @@ fn read_removed(reader: &mut Reader, at: &YamlValue<'_>, values: &[String]) -> V
     removed
 }
 
-fn read_max_choices(reader: &mut Reader, at: &YamlValue<'_>, values: &[String]) -> Option<usize> {
-    let limit = usize::try_from(reader.integer(
-        at,
-        1,
-        i64::try_from(MAX_VALUES).expect("a small constant"),
-    )?)
-    .ok()?;
+/// Parses `max_choices` and `ranked`. By default, a voter may rank all values, also those that are added later.
+fn read_choices(
+    reader: &mut Reader,
+    map: &YamlMap<'_>,
+    values: &[String],
+) -> (Option<usize>, bool) {
+    let ranked = map.get("ranked").filter(|at| reader.bool(at) == Some(true));
+    let (at, limit) = match (map.get("max_choices"), ranked) {
+        (Some(at), _) => (
+            at,
+            reader
+                .count(at, 1..=MAX_VALUES as u32)
+                .map(|limit| limit as usize),
+        ),
+        (None, Some(at)) => (at, Some(MAX_VALUES)),
+        (None, None) => return (None, false),
+    };
+
+    if let Some(limit) = limit {
+        check_choices(reader, at, values, limit);
+    }
+    (limit, ranked.is_some())
+}
+
+/// Checks that a ballot's text can hold this many of the values.
+fn check_choices(reader: &mut Reader, at: &YamlValue<'_>, values: &[String], limit: usize) {
     let mut lengths: Vec<usize> = values
         .iter()
         .map(|value| value.chars().count() + 1)
@@ -211,11 +230,10 @@ fn read_max_choices(reader: &mut Reader, at: &YamlValue<'_>, values: &[String]) 
         reader.report_problem(at, "contradiction", message);
     } else if lengths.iter().take(limit).sum::<usize>() > MAX_TEXT_LENGTH + 1 {
         let message = format!(
-            "this many choices can have over {MAX_TEXT_LENGTH} characters; allow fewer, or shorten them"
+            "this many choices can have over {MAX_TEXT_LENGTH} characters; allow fewer with `max_choices`, or shorten them"
         );
         reader.report_problem(at, "out_of_range", message);
     }
-    Some(limit)
 }
 
 /// Parses a map from earlier names to listed values. A value may be its own earlier name, after it was renamed back.
@@ -310,7 +328,8 @@ pub(super) fn check_word(reader: &mut Reader, name: &str, at: &YamlValue<'_>) {
 }
 
 fn read_type(reader: &mut Reader, map: &YamlMap<'_>) -> Option<(FieldType, Units)> {
-    const TEXT_KEYS: [&str; 7] = [
+    const TEXT_KEYS: [&str; 8] = [
+        "ranked",
         "max_length",
         "values",
         "draw",

@@ -41,8 +41,10 @@ fn check_value(reader: &mut Reader, at: &YamlValue<'_>, depth: usize) -> Option<
     }
 
     let is_field = depth == 2 && at.path.starts_with("fields.");
+    let is_tally = depth == 2 && at.path.starts_with("tallies.");
     for (key, value) in reader.open_map(at)?.iter() {
-        if !(is_field && LONG_KEYS.contains(key)) {
+        let has_own_limit = (is_field && LONG_KEYS.contains(key)) || (is_tally && *key == "points");
+        if !has_own_limit {
             check_value(reader, value, depth + 1)?;
         }
     }

@@ -8,12 +8,13 @@ use super::{
         MAX_TALLY_KEYS, Measure, Order, Tally,
     },
     fields::{Units, check_word, is_possible_text, read_units},
+    methods::read_method,
     parse_title,
 };
-use crate::{decimal, spelling::normalized};
+use crate::{decimal, period::PeriodLength, spelling::normalized};
 
 /// Keys of a tally.
-const KEYS: [&str; 11] = [
+const KEYS: [&str; 16] = [
     "title",
     "by",
     "sum",
@@ -25,6 +26,11 @@ const KEYS: [&str; 11] = [
     "drop_extremes",
     "then",
     "min_ballots",
+    "period",
+    "ties",
+    "points",
+    "runoff",
+    "combine",
 ];
 /// Highest `min_ballots`.
 const MAX_MIN_BALLOTS: u32 = 1_000_000;
@@ -39,6 +45,7 @@ pub(super) fn read_tallies(
     reader: &mut Reader,
     map: &YamlMap<'_>,
     fields: &[BallotField],
+    contest: &str,
 ) -> Vec<Tally> {
     let Some(at) = map.get("tallies") else {
         return reader
@@ -57,15 +64,37 @@ pub(super) fn read_tallies(
     }
     let read = map
         .iter()
-        .filter_map(|(name, at)| read_tally(reader, name, at, fields));
+        .filter_map(|(name, at)| read_tally(reader, name, at, fields, contest));
     let (mut tallies, maps): (Vec<Tally>, Vec<YamlMap<'_>>) = read.unzip();
     for (own, map) in maps.iter().enumerate() {
-        tallies[own].then = map
-            .get("then")
-            .map(|at| read_tie_breakers(reader, at, own, &tallies))
-            .unwrap_or_default();
+        if tallies[own].is_combined() {
+            tallies[own].by = find_combined_key(reader, map, &tallies[own], &tallies);
+        } else if let Some(at) = map.get("then") {
+            tallies[own].then = read_tie_breakers(reader, at, own, &tallies);
+        }
     }
     tallies
+}
+
+/// Returns the `by` of a combined tally. By default, it is that of its first part in this contest.
+fn find_combined_key(
+    reader: &mut Reader,
+    map: &YamlMap<'_>,
+    combined: &Tally,
+    tallies: &[Tally],
+) -> Vec<usize> {
+    if map.get("by").is_some() || combined.parts().is_empty() {
+        return combined.by.clone();
+    }
+
+    let Some(first) = combined.parts().iter().find(|part| part.contest.is_none()) else {
+        let expected = "the fields of this contest that name the rows of the parts";
+        return reader
+            .report_missing(map, "by", expected)
+            .unwrap_or_default();
+    };
+    let found = tallies.iter().find(|tally| tally.name == first.tally);
+    found.map(|tally| tally.by.clone()).unwrap_or_default()
 }
 
 /// Parses the `then` of the tally at the index `own`.
@@ -134,12 +163,14 @@ fn read_tally<'n>(
     name: &str,
     at: &YamlValue<'n>,
     fields: &[BallotField],
+    contest: &str,
 ) -> Option<(Tally, YamlMap<'n>)> {
     check_word(reader, name, at);
     let map = reader.map(at, &KEYS)?;
     let title = map.get("title").and_then(|at| parse_title(reader, at));
     let by = match map.get("by") {
         Some(at) => read_positions(reader, at, fields),
+        None if map.get("combine").is_some() => vec![],
         None => reader
             .report_missing(&map, "by", "a list of fields")
             .unwrap_or_default(),
@@ -165,6 +196,15 @@ fn read_tally<'n>(
             "expected at most one field with several choices",
         );
     }
+
+    let key_fields = Vec::from_iter(by.iter().map(|field| &fields[*field]));
+    let method = read_method(reader, at, &map, &key_fields, contest);
+    let lengths = PeriodLength::ALL.map(PeriodLength::as_str);
+    let period = map.get("period").and_then(|at| reader.word(at, &lengths));
+    let ties = map
+        .get("ties")
+        .and_then(|at| reader.word(at, &["shared", "first"]));
+
     let measure = read_measure(reader, &map, fields);
     let drops_extremes = map
         .get("drop_extremes")
@@ -204,7 +244,10 @@ fn read_tally<'n>(
             name,
             title,
             by,
+            method,
             measure,
+            period: period.map(|position| PeriodLength::ALL[position]),
+            first_wins_ties: ties == Some(1),
             order,
             then,
             drops_extremes,

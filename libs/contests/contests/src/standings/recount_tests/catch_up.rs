@@ -1,11 +1,14 @@
 //! Completes late tallies as `tally` does, and casts the export in a copy.
 
+use std::{collections::BTreeSet, sync::Arc};
+
+use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
 use super::{
     Stores,
     limits::limit_keys,
-    model::{Model, TALLIES},
+    model::{Model, find_day, find_rule},
 };
 use crate::{
     FieldValue, LedgerEntry, Standings,
@@ -13,7 +16,10 @@ use crate::{
     corrections::{Corrections, LogVerdict},
     export::{ExportCheck, ExportedRow},
     gate::ContestState,
-    standings::{Rankings, StandingsFilter, StandingsStatus},
+    standings::{
+        Counts, LedgerFold, RankingInputs, Rankings, StandingsFilter, StandingsStatus,
+        TimedCounters,
+    },
     strike::name_ballot,
 };
 
@@ -26,15 +32,59 @@ impl Stores {
         coverage
     }
 
-    /// Also checks that the index gives the same standings as a fresh one.
+    /// Returns the counters of the periods at a time. Sums that `follow` get only the new entries, and others all in reverse.
+    pub(super) fn read_timed(
+        &self,
+        counts: &Counts,
+        second: i64,
+        follow: bool,
+    ) -> Vec<Arc<TimedCounters>> {
+        let definition = &self.definition;
+        let names = Vec::from_iter(definition.tallies.iter().map(|tally| tally.name.as_str()));
+        let mut folds = self.folds.borrow_mut();
+        folds.retain(|_, (fold, _)| fold.fits(definition, counts));
+
+        let mut timed = Vec::new();
+        for period in
+            definition.list_needed_periods(&names, Timestamp::from_second(second).unwrap())
+        {
+            let mut fresh = LedgerFold::new(definition, period.clone(), counts);
+            if follow {
+                let (fold, entries) = folds.entry(period).or_insert((fresh, 0));
+                self.ledger[*entries..]
+                    .iter()
+                    .for_each(|entry| fold.add_entry(entry));
+                *entries = self.ledger.len();
+                timed.push(Arc::new(fold.to_counters(counts)));
+            } else {
+                self.ledger
+                    .iter()
+                    .rev()
+                    .for_each(|entry| fresh.add_entry(entry));
+                timed.push(Arc::new(fresh.to_counters(counts)));
+            }
+        }
+        timed
+    }
+
+    /// Also checks that indexes and sums which have followed all changes give the same standings as fresh ones.
     fn rank(&self) -> Standings {
         let status = StandingsStatus::new(ContestState::Open);
         let (counts, all) = (self.read_counts(), StandingsFilter::default());
-        let mut standings = Standings::rank(&self.definition, &counts, status, all);
-        let updated = Rankings::with_index(&self.definition, &counts, self.index.clone());
-        assert_eq!(updated.select(status, all), standings);
+        let [mut standings, updated] =
+            [(Arc::default(), false), (self.index.clone(), true)].map(|(index, follow)| {
+                let timed = &self.read_timed(&counts, self.now, follow);
+                let inputs = RankingInputs {
+                    timed,
+                    ..RankingInputs::default()
+                };
+                Rankings::with_index(&self.definition, &counts, index)
+                    .select_with(status, all, &inputs)
+            });
+        assert_eq!(updated, standings);
 
-        self.assess_coverage().annotate(&mut standings);
+        self.assess_coverage()
+            .annotate(&self.definition, &mut standings);
         standings
     }
 
@@ -131,19 +181,9 @@ impl Stores {
 
     /// Checks that a ranking equals a recount at any time, unless it says that it is catching up.
     pub(super) fn check_complete_rankings(&self, model: &Model) {
-        let standings = self.rank();
-        for rule in &TALLIES {
-            if let Some(ranking) = standings
-                .tallies
-                .get(rule.name)
-                .filter(|one| one.list_warnings().is_empty())
-            {
-                assert_eq!(
-                    model.describe_rows(&ranking.rows),
-                    model.recount(rule),
-                    "{}",
-                    rule.name
-                );
+        for (name, ranking) in self.rank().tallies {
+            if ranking.list_warnings().is_empty() {
+                model.check_rows(find_rule(&name), find_day(self.now), &ranking.rows);
             }
         }
     }
@@ -164,11 +204,11 @@ impl Stores {
             };
             let verdict = corrections.find_verdict("", id).unwrap_or(verdict).as_str();
 
-            let mut row =
-                json!({ "id": id, "voter": ballot.voter, "verdict": verdict, "fields": {} });
+            let time = self.ledger[*position].time;
+            let mut row = json!({ "id": id, "voter": ballot.voter, "time": time, "verdict": verdict, "fields": {} });
             for (field, value) in self.definition.fields.iter().zip(&ballot.values) {
                 match value {
-                    FieldValue::Text(text) if field.is_removed(text) => {
+                    FieldValue::Text(text) if field.is_typed() && field.is_removed(text) => {
                         row["removed"] = json!([field.name])
                     }
                     FieldValue::Text(text) => row["fields"][&field.name] = json!(text),
@@ -187,7 +227,7 @@ impl Stores {
     pub(super) fn check_export(&self, model: &Model) {
         let mut check = ExportCheck::new(&self.definition);
         let mut copy = Self::new(self.definition.copy("copy", "Copy").unwrap());
-        for mut row in self.list_rows().into_iter().rev() {
+        for mut row in self.list_rows() {
             check.complete_row(&mut row);
             if let ExportedRow::Ballot(ballot) = ExportedRow::read(row) {
                 let json = Value::Object(ballot).to_string();
@@ -198,17 +238,31 @@ impl Stores {
             }
         }
 
-        let is_announced = !check.list_obstacles(Some(&self.rank())).is_empty();
-        assert!(!is_announced || !self.definition.fields[0].removed.is_empty());
-        let standings = copy.rank();
-        for rule in &TALLIES {
-            let ranking = &standings.tallies[rule.name];
-            if !is_announced || ranking.by.iter().any(|field| field == "text") {
-                assert_eq!(
-                    model.describe_rows(&ranking.rows),
-                    model.recount(rule),
-                    "{} of the copy",
-                    rule.name
+        let obstacles = check.list_obstacles(Some(&self.rank()));
+        let (of_periods, others): (Vec<_>, Vec<_>) = obstacles
+            .iter()
+            .partition(|obstacle| obstacle.contains("--period"));
+        let days = BTreeSet::from_iter(model.list_counted().map(|ballot| ballot.day));
+        assert!(of_periods.is_empty() || days.len() > 1);
+        assert!(
+            others.is_empty()
+                || self
+                    .definition
+                    .fields
+                    .iter()
+                    .any(|field| !field.removed.is_empty())
+        );
+
+        for (name, ranking) in copy.rank().tallies {
+            let rule = find_rule(&name);
+            let is_complete = others.is_empty()
+                || (model.removed_songs.is_empty()
+                    && ranking.by.iter().any(|field| field == "text"));
+            if is_complete && (!rule.is_daily || (of_periods.is_empty() && days.len() <= 1)) {
+                model.check_rows(
+                    rule,
+                    days.first().copied().unwrap_or_default(),
+                    &ranking.rows,
                 );
             }
         }

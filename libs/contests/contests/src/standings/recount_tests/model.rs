@@ -2,19 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{TEAMS, TEXTS};
+use super::{
+    SUMMER_TIME, TEAMS, TEXTS,
+    methods::{POINTS, PartRule},
+};
 use crate::standings::{RankingRow, RowValue};
 
 /// A tally.
 pub struct Rule {
     pub name: &'static str,
     by: &'static [&'static str],
-    /// `count`, `sum`, `average`, `trimmed` or `best`.
+    /// `count`, `sum`, `average`, `trimmed`, `best`, `points`, `runoff` or `combine`.
     measure: &'static str,
     is_ascending: bool,
     /// The only team whose ballots it counts.
     team: Option<&'static str>,
     then: &'static [&'static str],
+    pub is_daily: bool,
+    pub first_wins: bool,
+    pub parts: &'static [PartRule],
 }
 
 const fn define(
@@ -30,10 +36,27 @@ const fn define(
         is_ascending,
         team: None,
         then: &[],
+        is_daily: false,
+        first_wins: false,
+        parts: &[],
     }
 }
 
-pub const TALLIES: [Rule; 16] = [
+const fn daily(rule: Rule) -> Rule {
+    Rule {
+        is_daily: true,
+        ..rule
+    }
+}
+
+const fn first_wins(rule: Rule) -> Rule {
+    Rule {
+        first_wins: true,
+        ..rule
+    }
+}
+
+pub static TALLIES: [Rule; 29] = [
     define("count", &["text"], "count", false),
     define("sum", &["text"], "sum", false),
     define("low_sum", &["text"], "sum", true),
@@ -64,11 +87,77 @@ pub const TALLIES: [Rule; 16] = [
         then: &["mean", "count"],
         ..define("red_sum", &["text"], "sum", false)
     },
+    first_wins(define("first_count", &["team"], "count", false)),
+    first_wins(define("first_sum", &["text"], "sum", false)),
+    first_wins(define("first_low", &["text"], "best", true)),
+    first_wins(define("first_mean", &["team"], "average", false)),
+    daily(define("day_count", &["text"], "count", false)),
+    daily(first_wins(define("day_high", &["text"], "best", false))),
+    Rule {
+        then: &["day_count"],
+        ..daily(define("day_trimmed", &["text"], "trimmed", false))
+    },
+    first_wins(define("points", &["order"], "points", false)),
+    define("runoff", &["order"], "runoff", false),
+    daily(define("day_runoff", &["order"], "runoff", false)),
+    Rule {
+        parts: &[
+            ("count", 30.0, "share"),
+            ("mean", 1.5, "value"),
+            ("first_low", 0.5, "points"),
+        ],
+        ..define("mixed", &["text"], "combine", false)
+    },
+    Rule {
+        parts: &[("runoff", 1.0, "points"), ("points", 1.0, "value")],
+        ..define("songs", &["order"], "combine", false)
+    },
+    Rule {
+        parts: &[("day_count", 2.0, "value"), ("sum", 1.0, "value")],
+        ..daily(define("bonus", &["text"], "combine", false))
+    },
 ];
 
+pub fn find_rule(name: &str) -> &'static Rule {
+    TALLIES.iter().find(|rule| rule.name == name).unwrap()
+}
+
+/// Returns the number of the day in Madrid, at a number of seconds since 1970.
+pub fn find_day(second: i64) -> i64 {
+    let offset = if second < SUMMER_TIME { 3_600 } else { 7_200 };
+    (second + offset) / 86_400
+}
+
 impl Rule {
+    /// Returns the names of the tallies that it cannot do without.
+    pub fn list_needs(&self) -> impl Iterator<Item = &str> {
+        self.parts
+            .iter()
+            .map(|(name, ..)| *name)
+            .chain(self.then.iter().copied())
+    }
+
     pub fn to_yaml(&self) -> String {
+        let name = self.name;
+        let period = if self.is_daily { ", period: day" } else { "" };
+        let ties = if self.first_wins { ", ties: first" } else { "" };
         let measure = match self.measure {
+            "combine" => {
+                let parts = self
+                    .parts
+                    .iter()
+                    .map(|(name, weight, yields)| match *yields {
+                        "points" => format!("{name}: {{weight: {weight}, points: {POINTS:?}}}"),
+                        _ => format!("{name}: {{weight: {weight}, by: {yields}}}"),
+                    });
+                return format!(
+                    "{name}: {{combine: {{{}}}, then: [{}]}}",
+                    Vec::from_iter(parts).join(", "),
+                    self.parts[0].0
+                );
+            }
+            "runoff" => return format!("{name}: {{by: [order], runoff: true{period}}}"),
+            "points" => format!(", points: {POINTS:?}"),
             "count" => String::new(),
             "trimmed" => ", average: points, drop_extremes: true".to_owned(),
             other => format!(", {other}: points"),
@@ -83,8 +172,8 @@ impl Rule {
             .map(|team| format!(", where: {{team: {team}}}"))
             .unwrap_or_default();
         format!(
-            "{}: {{by: {:?}, order: {order}, then: {:?}{measure}{condition}}}",
-            self.name, self.by, self.then
+            "{name}: {{by: {:?}, order: {order}, then: {:?}{measure}{condition}{period}{ties}}}",
+            self.by, self.then
         )
     }
 }
@@ -94,11 +183,17 @@ pub struct Logged {
     pub text: Option<&'static str>,
     pub team: &'static str,
     pub points: Option<i64>,
+    /// An empty text is a skipped place.
+    pub order: Vec<&'static str>,
+    pub day: i64,
     pub is_struck: bool,
 }
 
 /// Place and values by key. Values have two decimals.
 pub type Table = BTreeMap<Vec<String>, (Option<u64>, Vec<Option<i64>>)>;
+
+/// Points of the ballots of a row, each with its position in the log.
+type Scores = Vec<(usize, Option<i64>)>;
 
 /// Row of each of [`TEXTS`] before any rename.
 const ROWS: [&str; 7] = ["sol", "sol", "luna", "luna", "mar", "rio", "rio"];
@@ -117,6 +212,7 @@ pub struct Model {
     /// Row of each text, named after one of its texts.
     rows: BTreeMap<&'static str, &'static str>,
     removed_rows: BTreeSet<&'static str>,
+    pub removed_songs: BTreeSet<&'static str>,
 }
 
 impl Model {
@@ -128,6 +224,7 @@ impl Model {
             struck_voters: BTreeSet::new(),
             rows,
             removed_rows: BTreeSet::new(),
+            removed_songs: BTreeSet::new(),
         }
     }
 
@@ -189,16 +286,21 @@ impl Model {
         current.filter(|ballot| !ballot.is_struck && !self.struck_voters.contains(&ballot.voter))
     }
 
+    /// Returns the ballots that a tally counts on a day, numbered in their order.
+    pub fn list_ballots(&self, rule: &Rule, day: i64) -> impl Iterator<Item = (usize, &Logged)> {
+        self.list_counted().enumerate().filter(move |(_, ballot)| {
+            rule.team.is_none_or(|team| team == ballot.team)
+                && (!rule.is_daily || ballot.day == day)
+        })
+    }
+
     /// Returns the points of the ballots that a tally counts, by key.
-    fn group(&self, rule: &Rule) -> BTreeMap<Vec<String>, Vec<Option<i64>>> {
+    fn group(&self, rule: &Rule, day: i64) -> BTreeMap<Vec<String>, Scores> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         if rule.by == ["team"] {
             groups.extend(TEAMS.map(|team| (vec![team.to_owned()], vec![])));
         }
-        for ballot in self
-            .list_counted()
-            .filter(|ballot| rule.team.is_none_or(|team| team == ballot.team))
-        {
+        for (position, ballot) in self.list_ballots(rule, day) {
             let text = ballot.text.map_or("", |text| self.rows[text]);
             let key: Vec<_> = rule
                 .by
@@ -209,21 +311,62 @@ impl Model {
                 .iter()
                 .any(|part| self.removed_rows.contains(part.as_str()))
             {
-                groups.entry(key).or_default().push(ballot.points);
+                groups
+                    .entry(key)
+                    .or_default()
+                    .push((position, ballot.points));
             }
         }
         groups
     }
 
-    pub fn recount(&self, rule: &Rule) -> Table {
-        let others = rule
-            .then
-            .iter()
-            .map(|name| TALLIES.iter().find(|other| other.name == *name).unwrap());
+    fn recount(&self, rule: &Rule, day: i64) -> Table {
+        match rule.measure {
+            "points" => self.count_points(rule, day),
+            "runoff" => self.count_runoff(rule, day),
+            "combine" => self.combine(rule, day),
+            _ => self.measure_rows(rule, day),
+        }
+    }
+
+    /// Returns the place and the exact value of each row of a tally that has a place and ballots.
+    pub fn list_results(&self, rule: &Rule, day: i64) -> BTreeMap<Vec<String>, Option<(u64, f64)>> {
+        let groups = self.group(rule, day);
+        let mut results = BTreeMap::new();
+        for (key, (place, values)) in self.recount(rule, day) {
+            let value = if rule.by == ["order"] {
+                values[0]
+                    .filter(|value| *value > 0)
+                    .map(|value| value as f64 / 100.0)
+            } else {
+                measure(rule, &groups[&key])
+            };
+            results.insert(key, place.zip(value));
+        }
+        results
+    }
+
+    /// Fails unless the rows are those of a recount. Combined values have any number of decimals, so they are rounded twice.
+    pub fn check_rows(&self, rule: &Rule, day: i64, rows: &[RankingRow]) {
+        let (mut found, expected) = (self.describe_rows(rows), self.recount(rule, day));
+        if rule.measure == "combine" {
+            for ((_, found), (_, expected)) in found.values_mut().zip(expected.values()) {
+                for (found, expected) in found.iter_mut().flatten().zip(expected.iter().flatten()) {
+                    if found.abs_diff(*expected) == 1 {
+                        *found = *expected;
+                    }
+                }
+            }
+        }
+        assert_eq!(found, expected, "{} on day {day}", rule.name);
+    }
+
+    fn measure_rows(&self, rule: &Rule, day: i64) -> Table {
+        let others = rule.then.iter().map(|name| find_rule(name));
         let columns: Vec<_> = [rule]
             .into_iter()
             .chain(others)
-            .map(|rule| (rule, self.group(rule)))
+            .map(|rule| (rule, self.group(rule, day)))
             .collect();
         let measure_all = |key: &Vec<String>| {
             let measure_one = |(rule, groups): &(&Rule, BTreeMap<_, Vec<_>>)| {
@@ -241,18 +384,24 @@ impl Model {
             .collect();
         rows.retain(|key, values| key != &[""] || values[0].is_some());
         // More is better, and any value is more than none.
-        let rate = |values: &[Option<f64>]| {
+        let rate = |key: &[String], values: &[Option<f64>]| {
+            let reached = columns[0]
+                .1
+                .get(key)
+                .and_then(|scores| find_reaching(rule, scores));
             let signed = values
                 .iter()
                 .zip(&columns)
                 .map(|(value, (rule, _))| value.map(|v| if rule.is_ascending { -v } else { v }));
-            signed.collect::<Vec<_>>()
+            signed
+                .chain([reached.map(|position| -(position as f64))])
+                .collect::<Vec<_>>()
         };
         let lacks_points = |key: &[String]| {
             let points = columns[0].1.get(key);
             rule.measure == "sum"
                 && rule.is_ascending
-                && points.is_some_and(|all| all.contains(&None))
+                && points.is_some_and(|all| all.iter().any(|(_, points)| points.is_none()))
         };
         let has_place = |key: &[String], values: &[Option<f64>]| {
             key != [""] && values[0].is_some() && !lacks_points(key)
@@ -260,7 +409,9 @@ impl Model {
         let describe = |(key, values): (&Vec<String>, &Vec<Option<f64>>)| {
             let better = rows
                 .iter()
-                .filter(|(key, other)| has_place(key, other) && rate(other) > rate(values))
+                .filter(|(other_key, other)| {
+                    has_place(other_key, other) && rate(other_key, other) > rate(key, values)
+                })
                 .count();
             // The small amount keeps a half from being just below it.
             let rounded = values
@@ -278,19 +429,18 @@ impl Model {
     }
 
     /// Converts rows. Fails unless each is spelled as somebody has typed it, and occurs once.
-    pub fn describe_rows(&self, rows: &[RankingRow]) -> Table {
+    fn describe_rows(&self, rows: &[RankingRow]) -> Table {
         let name_row = |part: &String| match self.rows.get(part.as_str()) {
             Some(row) => (*row).to_owned(),
             // Counters compose accents.
             None if part == "RÍO" => self.rows["Río"].to_owned(),
             None => part.clone(),
         };
-        let to_hundredths =
-            |value: &RowValue| value.units * 10_i64.pow(2 - u32::from(value.decimals));
+        let to_hundredths = |value: &RowValue| (100.0 * value.to_float()).round() as i64;
         let describe = |row: &RankingRow| {
             let values = [&row.value]
                 .into_iter()
-                .chain(&row.then)
+                .chain(&row.columns)
                 .map(|value| value.as_ref().map(to_hundredths));
             (
                 row.key.iter().map(name_row).collect(),
@@ -303,8 +453,29 @@ impl Model {
     }
 }
 
-fn measure(rule: &Rule, points: &[Option<i64>]) -> Option<f64> {
-    let mut values: Vec<i64> = points.iter().flatten().copied().collect();
+/// Returns the position of the ballot with which a row has reached its value, if that breaks ties.
+fn find_reaching(rule: &Rule, scores: &Scores) -> Option<usize> {
+    if !rule.first_wins {
+        return None;
+    }
+
+    let mut valued = scores.iter().filter(|(_, points)| points.is_some());
+    let found = match rule.measure {
+        "count" => scores.last(),
+        "best" => {
+            valued.find(|(_, points)| points.map(|points| points as f64) == measure(rule, scores))
+        }
+        "sum" => valued
+            .clone()
+            .rfind(|(_, points)| *points != Some(0))
+            .or(valued.next()),
+        _ => valued.next_back(),
+    };
+    found.map(|(position, _)| *position)
+}
+
+fn measure(rule: &Rule, points: &[(usize, Option<i64>)]) -> Option<f64> {
+    let mut values: Vec<i64> = points.iter().filter_map(|(_, points)| *points).collect();
     values.sort_unstable();
     let average = |values: &[i64]| values.iter().sum::<i64>() as f64 / values.len() as f64;
     Some(match rule.measure {

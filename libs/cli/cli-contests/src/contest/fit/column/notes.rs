@@ -20,6 +20,18 @@ impl ColumnSurvey {
                 let reason = self.explain_lack_of_numbers();
                 notes.push(format!("no ranking uses the numbers of `{heading}`, which is read as text, because {reason}"));
             }
+            FittingType::Choices(_) if self.is_ranked(field_type) => {
+                notes.push(format!(
+                    "`{heading}` has choices in the voter's order, which an instant runoff counts; for points, replace `runoff` by \
+                     `points: [3, 2, 1]`; for ticked boxes, remove `ranked` and `runoff`"
+                ));
+            }
+            FittingType::Choices(_) if self.survey_orders().do_differ => {
+                notes.push(format!(
+                    "`{heading}` is read as ticked boxes, although their orders differ; if they are the voters' preferences, give \
+                     the field `ranked: true`, and its tally `runoff: true`"
+                ));
+            }
             FittingType::Choices(values) if !self.has_lists => {
                 let choices = format_count(values.len(), "choice");
                 notes.push(format!(

@@ -7,6 +7,7 @@ mod goals;
 mod kafka;
 pub mod migration;
 mod peers;
+pub mod rankings;
 mod senders;
 mod system;
 

@@ -166,6 +166,8 @@ enum Scenario {
     Boards,
     /// Only if named: a new tally catches up with a million ballots in MongoDB, while votes arrive; 2 minutes.
     CatchUp,
+    /// Only if named: the first rows of periods, ties, points, runoffs and combined rankings with a million ballots; 3 minutes.
+    Rankings,
     /// Only if named: replace every service and drain a node while 40 users work; 8 minutes.
     Drill,
 }
@@ -189,6 +191,7 @@ impl Scenario {
                 | Self::Reaction
                 | Self::Boards
                 | Self::CatchUp
+                | Self::Rankings
                 | Self::Drill
         )
     }
@@ -276,6 +279,7 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::VotesBulk => bulk::measure(cli.seconds).await,
         Scenario::Tally => tallied::measure(cli.seconds).await,
         Scenario::CatchUp => tallied::catch_up::measure().await,
+        Scenario::Rankings => counted::rankings::measure().await,
         Scenario::Counted => {
             counted::measure(&select_parts(&cli.part)?, cli.seconds, cli.rounds.get()).await
         }

@@ -5,8 +5,7 @@ use std::sync::{Arc, Weak};
 
 use contest_records::Catalog;
 use contests::{
-    Standings,
-    definition::{Part, Tally},
+    Definition, Standings,
     period::PeriodDate,
     standings::{RankingInputs, StandingsFilter, TimedCounters},
 };
@@ -88,20 +87,16 @@ impl RankingsData {
 
     /// Returns true if all parts in other contests can count, and are final.
     pub(crate) fn are_parts_final(&self) -> bool {
-        let find_contest = |name: &str| {
-            self.others
-                .iter()
-                .map(|other| &*other.data.definition)
-                .find(|other| other.name == name)
-        };
+        let others = self.others.iter().map(|other| &*other.data.definition);
         self.is_earlier_round
-            || (self.others.iter().all(|other| other.data.is_final)
-                && self
-                    .own
-                    .data
-                    .definition
-                    .check_other_parts(find_contest, true)
-                    .is_empty())
+            || (self.find_unfinished_part().is_none()
+                && self.own.data.definition.has_all_parts(others))
+    }
+
+    /// Returns the name of a contest that has a part, and is not final.
+    pub(crate) fn find_unfinished_part(&self) -> Option<&str> {
+        let unfinished = self.others.iter().find(|other| !other.data.is_final)?;
+        Some(&unfinished.data.definition.name)
     }
 
     /// Returns the name of a contest that has a part, and hides its standings now.
@@ -133,48 +128,62 @@ impl StandingsReader {
         wanted: WantedRankings<'_>,
     ) -> Result<RankingsData, StoreError> {
         let definition = &contest.definition;
-        // The steps of a reveal follow from the board.
-        let is_needed = |(position, tally): &(usize, &Tally)| {
-            wanted.tally.is_none_or(|name| name == tally.name)
-                || (*position == definition.board && definition.has_reveal())
-        };
-        let tallies = Vec::from_iter(
-            definition
-                .tallies
-                .iter()
-                .enumerate()
-                .filter(is_needed)
-                .map(|(_, tally)| tally),
-        );
-        let parts: Vec<&Part> = tallies.iter().flat_map(|tally| tally.parts()).collect();
-        let name_parts = |contest: Option<&str>| {
-            let own = parts
-                .iter()
-                .filter(|part| part.contest.as_deref() == contest);
-            Vec::from_iter(own.map(|part| part.tally.as_str()))
-        };
-
-        let mut names = name_parts(None);
-        names.extend(tallies.iter().map(|tally| tally.name.as_str()));
-        let own = self.read_timed_round(contest, names, wanted.period).await?;
-
         let is_earlier_round =
             !definition.list_part_contests().is_empty() && self.is_earlier_round(contest).await?;
-        let mut others = Vec::new();
+        let mut contests = vec![contest.clone()];
         if !is_earlier_round {
-            let contests = self.find_part_contests(contest).await?;
-            let reads = contests.iter().map(|other| {
-                self.read_timed_round(
-                    other,
-                    name_parts(Some(&other.definition.name)),
-                    wanted.period,
-                )
-            });
-            others = try_join_all(Vec::from_iter(reads)).await?;
+            contests.extend(self.find_part_contests(contest).await?);
         }
+        let reads = Vec::from_iter(
+            contests
+                .iter()
+                .map(|contest| self.read_standings_data(contest)),
+        );
+        let all_data = try_join_all(reads).await?;
+
+        // Parts must have the same period, even if one contest has closed before another.
+        let times = Vec::from_iter(
+            contests
+                .iter()
+                .zip(&all_data)
+                .map(|(contest, data)| choose_time(contest, data, wanted.period)),
+        );
+        let has_periodic_part =
+            |contest: &CurrentContest| definition.combines_periods_of(&contest.definition);
+        let of_parts = contests
+            .iter()
+            .zip(&times)
+            .filter(|(contest, _)| has_periodic_part(contest));
+        let common_time = of_parts.map(|(_, time)| *time).max();
+
+        let mut rounds = Vec::new();
+        for ((other, data), own_time) in contests.iter().zip(all_data).zip(times) {
+            let time = if has_periodic_part(other) {
+                common_time.unwrap_or(own_time)
+            } else {
+                own_time
+            };
+            let tallies = name_needed_tallies(definition, wanted.tally, &other.definition.name);
+
+            let mut timed = Vec::new();
+            for period in other.definition.list_needed_periods(&tallies, time) {
+                timed.push(
+                    read_timed_counters(
+                        &self.counter_cache,
+                        &data.log_name,
+                        &other.definition,
+                        period,
+                        &data.counts,
+                    )
+                    .await?,
+                );
+            }
+            rounds.push(TimedRound { data, timed });
+        }
+
         Ok(RankingsData {
-            own,
-            others,
+            own: rounds.remove(0),
+            others: rounds,
             is_earlier_round,
         })
     }
@@ -195,16 +204,9 @@ impl StandingsReader {
                 return false;
             }
         }
-        let find_contest = |name: &str| {
-            others
-                .iter()
-                .map(|other| &*other.definition)
-                .find(|other| other.name == name)
-        };
         contest
             .definition
-            .check_other_parts(find_contest, true)
-            .is_empty()
+            .has_all_parts(others.iter().map(|other| &*other.definition))
     }
 
     async fn is_earlier_round(&self, contest: &CurrentContest) -> Result<bool, StoreError> {
@@ -234,33 +236,47 @@ impl StandingsReader {
         }
         Ok(others)
     }
+}
 
-    async fn read_timed_round(
-        &self,
-        contest: &CurrentContest,
-        tallies: Vec<&str>,
-        date: Option<PeriodDate>,
-    ) -> Result<TimedRound, StoreError> {
-        let data = self.read_standings_data(contest).await?;
-        let definition = &contest.definition;
-        let ended = contest.find_close().or(contest.gate.withdrawn);
-        let time = definition.choose_shown_time(date, &data.counts, ended, Timestamp::now());
-
-        let mut timed = Vec::new();
-        for period in definition.list_needed_periods(&tallies, time) {
-            timed.push(
-                read_timed_counters(
-                    &self.counter_cache,
-                    &data.log_name,
-                    definition,
-                    period,
-                    &data.counts,
-                )
-                .await?,
-            );
-        }
-        Ok(TimedRound { data, timed })
+/// Returns a time in the periods that a round shows by itself.
+fn choose_time(
+    contest: &CurrentContest,
+    data: &StandingsData,
+    date: Option<PeriodDate>,
+) -> Timestamp {
+    let ended = contest.find_close().or(contest.gate.withdrawn);
+    match date {
+        Some(date) => contest.definition.resolve_date(date),
+        None => contest
+            .definition
+            .choose_shown_time(&data.counts, ended, Timestamp::now()),
     }
+}
+
+/// Returns the tallies of the contest `of` that the wanted ones of a definition are, or combine.
+fn name_needed_tallies<'d>(
+    definition: &'d Definition,
+    wanted: Option<&str>,
+    of: &str,
+) -> Vec<&'d str> {
+    let mut names = Vec::new();
+    for (position, tally) in definition.tallies.iter().enumerate() {
+        // The steps of a reveal follow from the board.
+        let is_revealed = position == definition.board && definition.has_reveal();
+        if wanted.is_some_and(|name| name != tally.name) && !is_revealed {
+            continue;
+        }
+
+        if definition.name == of {
+            names.push(tally.name.as_str());
+        }
+        for part in tally.parts() {
+            if part.contest.as_ref().unwrap_or(&definition.name) == of {
+                names.push(&part.tally);
+            }
+        }
+    }
+    names
 }
 
 /// Contests from files have the same owner. A contest that has just been deleted has no owner any more, but is no file's.

@@ -146,6 +146,14 @@ impl Definition {
         self.time_zone.clone().unwrap_or(TimeZone::UTC)
     }
 
+    /// Returns the name of that time zone.
+    pub fn name_time_zone(&self) -> &str {
+        self.time_zone
+            .as_ref()
+            .and_then(TimeZone::iana_name)
+            .unwrap_or("UTC")
+    }
+
     /// Returns the moment that a date means. Of a time that the clock shows twice, that is the first.
     pub fn resolve_date(&self, date: PeriodDate) -> Timestamp {
         match date {
@@ -188,7 +196,7 @@ impl Definition {
             from,
             to,
             label,
-            time_zone: zone.iana_name().unwrap_or("UTC").to_owned(),
+            time_zone: self.name_time_zone().to_owned(),
         }
     }
 
@@ -219,8 +227,13 @@ impl Definition {
 
     /// Returns true if the periods of `voters.every` differ from those of an earlier revision.
     pub(crate) fn has_other_voting_periods(&self, earlier: &Self) -> bool {
-        self.voters.every != earlier.voters.every
-            || (self.voters.every.is_some() && self.time_zone != earlier.time_zone)
+        let [own, earlier] = [self, earlier].map(|contest| {
+            let every = contest.voters.every?;
+            let begins_on_monday =
+                contest.time_zone.is_some() && every.as_millis() % WEEK_MS as u128 == 0;
+            Some((every, contest.name_time_zone(), begins_on_monday))
+        });
+        own != earlier
     }
 }
 

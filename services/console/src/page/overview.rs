@@ -200,9 +200,10 @@ fn render_contest(
 ) -> Html {
     let standings = standings.as_ref().ok();
     let counted = standings.map(|standings| standings.totals.counted);
-    let board = definition
-        .as_ref()
-        .zip(standings.filter(|standings| !standings.hidden && counted > Some(0)));
+    let board = definition.as_ref().zip(
+        standings
+            .filter(|standings| !standings.hidden && standings.has_ballots_for(&standings.board)),
+    );
     let board = board.and_then(|(definition, standings)| {
         let rules = &definition.tallies[definition.board];
         Some(TitledTally {
@@ -223,7 +224,7 @@ fn render_contest(
                     (render_ranking(board, &board.ranking.rows))
                     @if !board.rules.order.is_descending() { p.hint { "Lowest wins" } }
                 },
-                None if counted == Some(0) => p.soft { "No ballots yet" },
+                None if standings.is_some_and(|standings| !standings.has_ballots_for(&standings.board)) => p.soft { "No ballots yet" },
                 None if standings.is_some_and(|standings| standings.hidden) => p.soft { "The standings are hidden" },
                 None => {},
             }

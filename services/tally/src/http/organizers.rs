@@ -123,9 +123,13 @@ pub async fn put_reveal(
             _ if !data.rank(filter).cut.is_empty() => {
                 "a ranking lacks rows; raise `max_keys`, or accept the loss first".to_owned()
             }
+            _ if let Some(part) = data.find_unfinished_part() => {
+                format!(
+                    "`{name}` combines `{part}`, which is not final; close it, or see why with `marea contest standings {part}`"
+                )
+            }
             _ if !data.are_parts_final() => {
-                "a part of a combined ranking is missing or not final; close its contest first"
-                    .to_owned()
+                "a part of a combined ranking cannot count; the standings say why".to_owned()
             }
             _ => STILL_COUNTING.to_owned(),
         };

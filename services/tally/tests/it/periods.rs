@@ -18,6 +18,7 @@ on_both! {
     a_late_tally_counts_earlier_ballots_for_their_own_days,
     a_closed_contest_shows_its_last_day_with_a_ballot,
     a_strike_gives_a_tie_to_the_row_that_was_next,
+    parts_in_a_closed_and_an_open_contest_have_the_same_day,
 }
 
 const DAILY: &str = "daily: {by: [name], period: day}";
@@ -178,8 +179,32 @@ async fn a_closed_contest_shows_its_last_day_with_a_ballot(harness: Harness) {
     expect_rows(&served, "daily", "", "1.d=1").await;
 }
 
+async fn parts_in_a_closed_and_an_open_contest_have_the_same_day(harness: Harness) {
+    let mut served = serve(harness, DAILY).await;
+    cast_around_the_change_of_clocks(&served).await;
+    let closed = store(&served.harness, DAILY, "open: {to: 2025-10-28T00:00:00Z}")
+        .await
+        .name;
+
+    served.harness.contest = crate::harness::definition(&format!("{closed}-sum"), "");
+    let all = format!(
+        "{DAILY}, all: {{combine: {{daily: {{}}, other: {{contest: {closed}, tally: daily}}}}}}"
+    );
+    served.harness.contest = store(&served.harness, &all, "").await;
+    cast_at(
+        &served,
+        "2025-10-26T12:00:00Z",
+        false,
+        &[("1", "c", None), ("2", "c", None)],
+    )
+    .await;
+
+    expect_rows(&served, "all", "&period=2025-10-26", "1.c=3 2.b=2").await;
+    expect_rows(&served, "all", "", "").await;
+}
+
 async fn a_strike_gives_a_tie_to_the_row_that_was_next(harness: Harness) {
-    // The amounts that order such values are beyond the exact numbers of Redis.
+    // The amounts that order the ballots of a count are beyond the exact numbers of Redis.
     let served = serve(
         harness,
         "high: {by: [name], best: rank, ties: first}, most: {by: [name], ties: first}",

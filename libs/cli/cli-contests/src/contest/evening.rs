@@ -191,7 +191,7 @@ fn describe_place(standings: &Standings, shown_from: u64) -> String {
         .map(|row| row.key.join(" "))
         .collect();
     match place {
-        _ if standings.totals.counted == 0 => "nobody voted".to_owned(),
+        _ if !standings.has_ballots_for(&standings.board) => "nobody voted".to_owned(),
         None => escape_controls(&format!("without a place: {}", names.join(", "))),
         Some(place) => escape_controls(&format!("place {place}: {}", names.join(", "))),
     }

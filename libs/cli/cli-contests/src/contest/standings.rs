@@ -265,15 +265,7 @@ fn report_warnings(ranking: &Ranking) {
 fn list_remarks(ranking: &Ranking) -> Vec<(Tone, String)> {
     let mut remarks = Vec::new();
     if let Some(period) = &ranking.period {
-        remarks.push((
-            Tone::Dim,
-            escape_controls(&format!(
-                "{} {} ({})",
-                period.length.as_str(),
-                period.label,
-                period.time_zone
-            )),
-        ));
+        remarks.push((Tone::Dim, escape_controls(&period.describe())));
     }
     if ranking.first_wins_ties {
         remarks.push((

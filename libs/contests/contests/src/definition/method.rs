@@ -1,6 +1,7 @@
 //! Tallies that do more than count or measure ballots: points for places, runoffs, and combinations of other tallies.
 
 use super::{Definition, FieldType, Measure, Tally};
+use crate::gate::ContestState;
 
 #[cfg(test)]
 mod tests;
@@ -180,6 +181,27 @@ impl Definition {
         problems
     }
 
+    fn is_never_shown(&self) -> bool {
+        self.hides_standings(ContestState::Closed, Some(1))
+    }
+
+    /// Returns true if this contest combines a tally of `contest`, which may be itself, that has a `period`.
+    pub fn combines_periods_of(&self, contest: &Self) -> bool {
+        let mut parts = self.tallies.iter().flat_map(Tally::parts);
+        parts.any(|part| {
+            *part.contest.as_ref().unwrap_or(&self.name) == contest.name
+                && contest
+                    .find_tally(&part.tally)
+                    .is_some_and(|tally| tally.period.is_some())
+        })
+    }
+
+    /// Returns true if all parts can count, given the other contests.
+    pub fn has_all_parts<'d>(&'d self, others: impl Iterator<Item = &'d Self> + Clone) -> bool {
+        self.check_other_parts(|name| others.clone().find(|other| other.name == name), true)
+            .is_empty()
+    }
+
     /// Returns the position of a part's tally in its contest.
     fn check_part(&self, combined: &Tally, part: &Part, contest: &Self) -> Result<usize, String> {
         let name = &part.tally;
@@ -213,6 +235,19 @@ impl Definition {
             return Err(format!(
                 "the tenant `{reader}` would see `{0}`, which it may not read; add it to the `access.readers` of `{0}`",
                 contest.name
+            ));
+        }
+
+        if self.audience.is_some() && contest.is_never_shown() && !self.is_never_shown() {
+            return Err(format!(
+                "`{}` never shows its standings, so this contest could not show its own; give it `standings: after_close`",
+                contest.name
+            ));
+        }
+        if tally.period.is_some() && contest.name_time_zone() != self.name_time_zone() {
+            return Err(format!(
+                "the periods of `{name}` need `time_zone: {}` in this contest, too",
+                contest.name_time_zone()
             ));
         }
 

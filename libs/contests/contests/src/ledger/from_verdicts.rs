@@ -39,9 +39,7 @@ impl LedgerEntry {
             ..Self::without_increments(batch, verdicts)
         };
         entry.increments.extend(count_revision(&entry));
-        if entry.count_ballots() > 0 {
-            entry.note_periods(&definition.tallies);
-        }
+        entry.note_periods(&definition.tallies);
         entry.increments.sort();
         Ok(entry)
     }

@@ -73,11 +73,13 @@ impl Moment {
 }
 
 impl LedgerEntry {
-    /// Notes which of the tallies that the entry has counted for have a `period`. Leaves the increments unsorted.
+    /// Notes which of the tallies that the entry has rows for have a `period`. Leaves the increments unsorted.
     pub(crate) fn note_periods<'t>(&mut self, tallies: impl IntoIterator<Item = &'t Tally>) {
         let mut notes = Vec::new();
-        for tally in tallies.into_iter().filter(|tally| tally.period.is_some()) {
-            notes.push((LAST_TIMES, tally.name.clone()));
+        for tally in tallies {
+            if tally.period.is_some() && self.list_keys(&tally.name).next().is_some() {
+                notes.push((LAST_TIMES, tally.name.clone()));
+            }
         }
         if !notes.is_empty() && self.is_stray() {
             notes.push((STRAYS, self.batch.to_string()));
@@ -122,9 +124,11 @@ impl LedgerEntry {
 }
 
 impl Counts {
-    /// Returns the time of the last ballot that a tally with a `period` has counted.
-    pub(crate) fn find_last_time(&self) -> Option<Timestamp> {
-        let times = list_counters(&self.counters, LAST_TIMES).map(|(_, time)| time);
+    /// Returns the time of the last ballot that any of these tallies with a `period` has counted.
+    pub(crate) fn find_last_time(&self, tallies: &[Tally]) -> Option<Timestamp> {
+        let times = tallies
+            .iter()
+            .filter_map(|tally| self.counters.select(LAST_TIMES).get(&tally.name).copied());
         Timestamp::from_millisecond(times.max()?).ok()
     }
 

@@ -139,6 +139,10 @@ fn a_contest_without_a_time_zone_keeps_the_periods_of_its_limit() {
 
     let moved = define("time_zone: UTC\nvoters: {max_ballots: 1, every: 7d}");
     assert_eq!(moved.list_harm_to_round(&contest)[0].field, "time_zone");
+
+    let [daily, in_utc] = ["", "time_zone: UTC"]
+        .map(|zone| define(&format!("{zone}\nvoters: {{max_ballots: 1, every: 24h}}")));
+    assert_eq!(in_utc.list_harm_to_round(&daily), []);
 }
 
 #[test]

@@ -144,6 +144,7 @@ impl CombinedTally {
         );
         let mut rows = source.list_part_rows();
         rows.retain_mut(|row| translate_key(&mut row.key, &fields));
+        close_gaps(&mut rows);
 
         let decimals = rules
             .measure
@@ -306,6 +307,21 @@ impl CombinedTally {
                 .then(|| duration::format(units, self.decimals)),
             ..RowValue::whole(units)
         }
+    }
+}
+
+/// Moves rows up to the places of those that were left out.
+fn close_gaps(rows: &mut [PartRow]) {
+    let (mut old_place, mut new_place) = (0, 0);
+    for ((place, _), position) in rows
+        .iter_mut()
+        .filter_map(|row| row.result.as_mut())
+        .zip(1..)
+    {
+        if *place != old_place {
+            (old_place, new_place) = (*place, position);
+        }
+        *place = new_place;
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{
     catch_up::Cut,
     definition::Tally,
     ledger::{REACHED_PREFIX, strip_prefixes},
-    period::{Period, PeriodDate},
+    period::Period,
     strike::StrikeNotes,
 };
 
@@ -55,21 +55,18 @@ impl Definition {
             .collect()
     }
 
-    /// Returns a time in the periods that standings show: the requested one, or else the present. After the close, it is
-    /// that of the last ballot.
+    /// Returns a time in the periods that standings show by default: the present, or after the close that of the last ballot.
     pub fn choose_shown_time(
         &self,
-        requested: Option<PeriodDate>,
         counts: &Counts,
         closed: Option<Timestamp>,
         now: Timestamp,
     ) -> Timestamp {
-        let last = counts.find_last_time();
-        match (requested, closed) {
-            (Some(date), _) => self.resolve_date(date),
-            (None, Some(closed)) => last.unwrap_or(closed),
+        let last = counts.find_last_time(&self.tallies);
+        match closed {
+            Some(closed) => last.unwrap_or(closed),
             // The clock of `ingest` may be ahead.
-            (None, None) => last.map_or(now, |last| last.max(now)),
+            None => last.map_or(now, |last| last.max(now)),
         }
     }
 

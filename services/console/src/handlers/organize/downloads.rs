@@ -3,7 +3,7 @@
 use axum::{
     body::Body,
     extract::{Path, Query},
-    http::header,
+    http::{StatusCode, header},
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Error, LogPage, ROUND_PARAMETER};
@@ -17,12 +17,15 @@ use futures::{
 };
 use serde::Deserialize;
 
-use crate::{error::PageError, session::PageReader};
+use crate::{error::PageError, page, session::PageReader};
 
 /// Makes Excel read a file as UTF-8.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 /// Ballots per request: the most that the API returns.
 const PAGE_SIZE: &str = "1000";
+
+/// Memory for a log that is turned around. A console has little, and a ballot takes about 100 bytes.
+const MAX_COLLECTED_BYTES: usize = 16 << 20;
 
 /// Parts of a response, or of its source.
 type Parts<T> = BoxStream<'static, Result<T, Error>>;
@@ -103,6 +106,7 @@ pub async fn send_ballots(
     Query(asked): Query<DownloadQuery>,
 ) -> Result<Response, PageError> {
     let (_, definition) = reader.client.contest_defined(&name).await?;
+    let signed_in = reader.signed_in().map(str::to_owned);
     let log = LogReader {
         client: reader.client,
         name,
@@ -128,12 +132,14 @@ pub async fn send_ballots(
         )
     });
     if is_oldest_first {
-        let pages: Vec<String> = lines.try_collect().await?;
-        let parts = [heading].into_iter().chain(pages.into_iter().rev());
-        return Ok(send_file(
-            &file_name,
-            Body::from_stream(stream::iter(parts.map(Ok::<_, Error>))),
-        ));
+        let Some(mut parts) = collect_pages(lines.boxed()).await? else {
+            let text = "this log is too long for a download that begins with the oldest ballot; use `marea contest export`";
+            let failure = page::failure(422, text, &[], false, signed_in.as_deref());
+            return Ok((StatusCode::UNPROCESSABLE_ENTITY, failure).into_response());
+        };
+        parts.push(heading);
+        let parts = stream::iter(parts.into_iter().rev().map(Ok::<_, Error>));
+        return Ok(send_file(&file_name, Body::from_stream(parts)));
     }
 
     let lines = lines.inspect_err(|error| tracing::warn!(%error, "download of ballots aborted"));
@@ -141,6 +147,19 @@ pub async fn send_ballots(
         &file_name,
         Body::from_stream(stream::iter([Ok(heading)]).chain(lines)),
     ))
+}
+
+/// Returns `None` if the pages have more than [`MAX_COLLECTED_BYTES`].
+async fn collect_pages(mut pages: Parts<String>) -> Result<Option<Vec<String>>, Error> {
+    let (mut all, mut bytes) = (Vec::new(), 0);
+    while let Some(page) = pages.try_next().await? {
+        bytes += page.capacity();
+        if bytes > MAX_COLLECTED_BYTES {
+            return Ok(None);
+        }
+        all.push(page);
+    }
+    Ok(Some(all))
 }
 
 fn name_file(contest: &str, round: Option<Round>, content: &str) -> String {

@@ -15,7 +15,7 @@ const TICKED: &str = ".ticked";
 pub(super) fn render_several(form: &VoteForm, field: &BallotField) -> Option<Html> {
     let name = field.name.as_str();
     let values = field.field_type.values();
-    let most = field.max_choices?.min(values.len());
+    let most = field.max_choices.map(|_| field.count_places())?;
     let ticked: Vec<&str> = field.split_choices(typed_text(form, name)).collect();
     Some(html! {
         fieldset id={ "f-" (name) } aria-describedby=[description_ids(form, name, true)] {

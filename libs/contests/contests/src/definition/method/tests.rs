@@ -208,6 +208,36 @@ fn a_part_is_refused_if_a_reader_may_not_read_its_contest() {
 }
 
 #[test]
+fn a_part_is_refused_if_it_could_never_be_shown_or_has_other_days() {
+    let own = parse(
+        "c",
+        "t: {by: [band], combine: {t: {contest: other}}}",
+        "audience: {}",
+    )
+    .unwrap();
+    let check = |tally, keys| {
+        let other = parse("other", tally, keys).unwrap();
+        String::from_iter(
+            own.check_other_parts(|_| Some(&other), true)
+                .into_iter()
+                .map(|problem| problem.message),
+        )
+    };
+    assert!(check("t: {by: [band]}", "audience: {standings: never}").contains("never shows"));
+    assert!(
+        check("t: {by: [band], period: day}", "time_zone: Asia/Tokyo")
+            .contains("`time_zone: Asia/Tokyo`")
+    );
+    assert_eq!(
+        check(
+            "t: {by: [band]}",
+            "time_zone: Asia/Tokyo\naudience: {standings: never, reveal: true}"
+        ),
+        ""
+    );
+}
+
+#[test]
 fn a_ranked_field_keeps_the_order_and_the_skipped_places_of_a_ballot() {
     let definition = parse("c", "t: {by: []}", "").unwrap();
     let read = |order: &str| {

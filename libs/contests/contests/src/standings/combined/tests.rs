@@ -101,12 +101,12 @@ fn rows_of_another_contest_are_found_under_the_names_of_either() {
     let own = define(
         "show",
         own,
-        "all: {by: [act], combine: {votes: {contest: phone}}}",
+        "all: {by: [act], combine: {votes: {contest: phone}, places: {contest: phone, tally: votes, points: [10, 5]}}}",
     );
     let other = "{band: {type: string, values: [A, Bee, cee, D, E], renamed: {B: Bee}}}";
     let other = define("phone", other, "votes: {by: [band]}");
-    let ballots =
-        ["A", "A", "A", "Bee", "Bee", "cee", "D", "E"].map(|band| format!("'band':'{band}'"));
+    let ballots = ["A", "A", "A", "Bee", "Bee", "cee", "D", "D", "D", "D", "E"]
+        .map(|band| format!("'band':'{band}'"));
     let counts = count(&other, &ballots.each_ref().map(String::as_str));
 
     let (rankings, coverage) = (Rankings::new(&other, &counts), Coverage::default());
@@ -123,6 +123,6 @@ fn rows_of_another_contest_are_found_under_the_names_of_either() {
     let table = CsvWriter::new(true).format_ranking(&rank(&own, &Counts::default(), &inputs));
     assert_eq!(
         table,
-        "place,act,total,votes\n1,Alpha,3,3\n2,B,2,2\n3,Cee,1,1\n3,E,1,1\n"
+        "place,act,total,votes,places\n1,Alpha,13,3,10\n2,B,7,2,5\n3,Cee,1,1,0\n3,E,1,1,0\n"
     );
 }

@@ -178,10 +178,15 @@ fn guess_separator(rows: &[Row]) -> &'static [u8] {
             separators,
             spaced: true,
         };
-        let widths: Vec<usize> = rows
+        let table: Vec<Vec<String>> = rows
             .iter()
-            .map(|row| read_cells(&String::from_utf8_lossy(&row.text), dialect).len())
+            .map(|row| read_cells(&String::from_utf8_lossy(&row.text), dialect))
             .collect();
+        if is_column_of_lists(&table) {
+            return None;
+        }
+
+        let widths: Vec<usize> = table.iter().map(Vec::len).collect();
         let count_equal = |width: &usize| widths.iter().filter(|other| *other == width).count();
         let common = widths
             .iter()
@@ -196,6 +201,17 @@ fn guess_separator(rows: &[Row]) -> &'static [u8] {
         .rev()
         .max_by_key(rate)
         .expect("there are separators")
+}
+
+/// Returns true for one heading above lists of choices, such as `Luna;Sol`. It looks like a title above a table, but the
+/// names of a table's columns would not come again in most rows.
+fn is_column_of_lists(table: &[Vec<String>]) -> bool {
+    let [heading, first, later @ ..] = table else {
+        return false;
+    };
+    let is_repeated = |cell: &String| !cell.is_empty() && first.contains(cell);
+    let repeating = later.iter().filter(|row| row.iter().any(is_repeated));
+    heading.len() == 1 && 2 * repeating.count() > later.len()
 }
 
 /// Returns the position of the heading: the first row that names all required fields, else the one with the most known

@@ -60,18 +60,22 @@ impl Part {
         let yields = match &self.yields {
             PartYield::Value => format!("{factor}its value"),
             PartYield::Share => format!("its share of {weight}"),
-            PartYield::Points(points) => format!("{factor}{} points by place", join_points(points)),
+            PartYield::Points(points) => format!("{factor}{}", explain_points(points)),
         };
         format!("{}: {yields}", self.caption())
     }
 }
 
-fn join_points(points: &[i64]) -> String {
+fn explain_points(points: &[i64]) -> String {
+    if let [only] = points {
+        return format!("{only} for the first place");
+    }
+
     let mut named = Vec::from_iter(points.iter().take(MAX_NAMED_POINTS).map(i64::to_string));
     if points.len() > MAX_NAMED_POINTS {
         named.push("…".to_owned());
     }
-    named.join(", ")
+    format!("{} points by place", named.join(", "))
 }
 
 impl Definition {
@@ -120,7 +124,7 @@ impl Definition {
         let is_explained = tally.title.is_some() || is_obvious || !tally.then.is_empty();
         let method = match &tally.method {
             Method::Measured => None,
-            Method::Points(points) => Some(format!("{} points by place", join_points(points))),
+            Method::Points(points) => Some(explain_points(points)),
             Method::Runoff => Some(
                 "Instant runoff: the last choice is out after each round, until one has a majority"
                     .to_owned(),

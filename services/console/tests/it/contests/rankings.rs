@@ -62,7 +62,8 @@ async fn the_pages_show_rounds_parts_and_periods_of_ballots_from_the_form() {
         "No choice left",
         ">Jury<",
         ">Audience<",
-        ">25.00<",
+        // Two of the six first choices, times 50.
+        ">16.67<",
         "(America/Guatemala)",
     ] {
         assert!(page.contains(part), "{part}: {page}");

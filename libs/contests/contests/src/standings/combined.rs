@@ -1,300 +1,363 @@
-//! Combines the rankings of several tallies into one. Totals are exact fractions until they are shown.
-
-use std::{cmp::Ordering, collections::HashMap};
+//! Combines the rankings of several tallies into one.
+//!
+//! A change of one row changes all shares, so all totals are estimated and sorted again, in floating point. Exact fractions
+//! order the rows whose estimates are too close to tell, once somebody reads them.
 
 use num_rational::BigRational;
-use num_traits::{ToPrimitive as _, Zero as _};
+use num_traits::ToPrimitive as _;
 
-use super::{
-    Counters, RankingRow, RowValue,
-    source::{PartRow, TallySource},
-};
+use self::part::{FollowedPart, PartSource};
+use super::{Counters, RankingRow, RowValue, source::TallySource};
 use crate::{
     ContestRevision, Definition,
     decimal::{self, MAX_DECIMALS},
-    definition::{BallotField, Combination, Measure, Part, PartYield, Tally, WEIGHT_DECIMALS},
+    definition::{Combination, PartYield, Tally},
     duration,
+    text_map::TextMap,
 };
 
+mod part;
 #[cfg(test)]
 mod tests;
 
 /// Decimals with which people see fractions, if that is precise enough.
 const SHOWN_DECIMALS: u8 = 2;
+/// Largest error of the difference of two estimates, relative to their amounts. Each has up to twelve roundings.
+const MAX_ERROR: f64 = 16.0 * f64::EPSILON;
+/// Number of slots that are kept besides twice the number of rows. Beyond it, the parts are read again.
+const SPARE_SLOTS: usize = 1_000;
+
+/// A numerator, and a positive denominator.
+pub(super) type Ratio = (i64, i64);
+
+/// A combined tally with the sources of its parts.
+pub(super) struct CombinedSource<'a> {
+    definition: &'a Definition,
+    tally: &'a Tally,
+    /// Positions of the parts that break ties.
+    then: &'a [usize],
+    parts: Vec<PartSource<'a>>,
+}
 
 /// All rows of a combined tally.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct CombinedTally {
     /// States of the parts that it describes.
     inputs: Vec<(ContestRevision, Counters)>,
+    /// The number of each row, by the text that all spellings and earlier names of its key share.
+    slots: TextMap<usize>,
+    /// The listed values, which have the first slots.
+    choices: Vec<String>,
+    parts: Vec<FollowedPart>,
     /// Best first.
-    rows: Vec<CombinedRow>,
-    /// What the parts yield, each value once.
-    amounts: Vec<BigRational>,
+    estimates: Vec<Estimate>,
+    /// Estimates that differ by more have the order of their totals.
+    margin: f64,
     decimals: u8,
     pub(super) is_duration: bool,
 }
 
-#[derive(Debug)]
-struct CombinedRow {
-    /// Text that all spellings and earlier names of its key share.
-    id: String,
-    key: Vec<String>,
-    /// One per part.
-    cells: Vec<Option<Cell>>,
-    total: Option<Total>,
-    place: Option<u64>,
-}
-
-/// What a row has in one part.
 #[derive(Debug, Clone, Copy)]
-struct Cell {
-    /// Position in [`CombinedTally::amounts`].
-    amount: usize,
-    place: u64,
-}
-
-/// Sum of what a row gets. Comparing the rounded number first saves time, and keeps the order.
-#[derive(Debug, PartialEq, PartialOrd)]
-struct Total {
-    rounded: f64,
-    exact: BigRational,
+struct Estimate {
+    /// The total, with the sign that makes the lowest one win. Infinite if the row has none.
+    cost: f64,
+    slot: usize,
+    /// Position in the order of the ids, which equal rows have.
+    by_id: usize,
 }
 
 fn divide(numerator: i64, denominator: i64) -> BigRational {
     BigRational::new(numerator.into(), denominator.into())
 }
 
-impl CombinedTally {
+impl<'a> CombinedSource<'a> {
     /// Takes one source per part.
     pub(super) fn new(
-        definition: &Definition,
-        tally: &Tally,
-        combination: &Combination,
-        sources: &[TallySource<'_>],
+        definition: &'a Definition,
+        tally: &'a Tally,
+        combination: &'a Combination,
+        sources: &'a [TallySource<'a>],
     ) -> Self {
-        let mut combined = Self {
-            inputs: sources
-                .iter()
-                .map(|source| (source.definition.revision(), source.counters.clone()))
-                .collect(),
-            rows: vec![],
-            amounts: vec![],
-            decimals: 0,
-            is_duration: false,
+        let parts = combination.parts.iter().zip(sources);
+        let parts = parts.map(|(part, source)| PartSource::new((definition, tally), part, source));
+        Self {
+            definition,
+            tally,
+            then: &combination.then,
+            parts: parts.collect(),
+        }
+    }
+}
+
+impl CombinedTally {
+    /// Moves to the present state of the parts. The combined tally's own definition must be the same in all calls.
+    pub(super) fn update(&mut self, source: &CombinedSource<'_>) {
+        let parts = source.parts.iter().map(|part| part.source);
+        let inputs =
+            Vec::from_iter(parts.map(|part| (part.definition.revision(), part.counters.clone())));
+        if inputs == self.inputs {
+            return;
+        }
+
+        let [old, new] =
+            [&self.inputs, &inputs].map(|inputs| inputs.iter().map(|(revision, _)| revision));
+        if old.ne(new)
+            || source.parts.iter().any(PartSource::depends_on_spelling)
+            || self.slots.len() > 2 * self.estimates.len() + SPARE_SLOTS
+        {
+            *self = Self::default();
+        }
+        self.inputs = inputs;
+
+        self.follow_parts(source);
+        self.estimate_totals(source.tally);
+        self.choose_format(source);
+    }
+
+    fn follow_parts(&mut self, source: &CombinedSource<'_>) {
+        let &CombinedSource {
+            definition, tally, ..
+        } = source;
+        let mut find_slot = |key: &[String]| {
+            let id = definition.identify_row(tally, key);
+            let slot = self.slots.get(&id).copied().unwrap_or(self.slots.len());
+            self.slots.insert(&id, slot);
+            slot
         };
 
-        let mut positions = HashMap::new();
-        for choice in definition.list_choices(tally) {
-            combined.find_row(&mut positions, definition, tally, vec![choice.to_owned()]);
-        }
-        for (column, (part, source)) in combination.parts.iter().zip(sources).enumerate() {
-            combined.add_part(&mut positions, (definition, tally), column, part, source);
-        }
-
-        combined.add_up(tally);
-        combined.sort(tally, combination);
-        combined.choose_decimals();
-        combined
-    }
-
-    /// Returns true if the parts are still as they were.
-    pub(super) fn describes(&self, sources: &[TallySource<'_>]) -> bool {
-        let mut pairs = self.inputs.iter().zip(sources);
-        pairs.all(|((revision, counters), source)| {
-            *revision == source.definition.revision() && counters == source.counters
-        })
-    }
-
-    /// Returns the position of the row with a key, and adds that row if it is new.
-    fn find_row(
-        &mut self,
-        positions: &mut HashMap<String, usize>,
-        definition: &Definition,
-        tally: &Tally,
-        key: Vec<String>,
-    ) -> usize {
-        let id = definition.identify_row(tally, &key);
-        *positions.entry(id).or_insert_with_key(|id| {
-            self.rows.push(CombinedRow {
-                id: id.clone(),
-                key,
-                cells: vec![None; tally.parts().len()],
-                total: None,
-                place: None,
-            });
-            self.rows.len() - 1
-        })
-    }
-
-    fn add_part(
-        &mut self,
-        positions: &mut HashMap<String, usize>,
-        (definition, tally): (&Definition, &Tally),
-        column: usize,
-        part: &Part,
-        source: &TallySource<'_>,
-    ) {
-        let rules = source.tally();
-        let fields = Vec::from_iter(
+        self.choices = Vec::from_iter(
             definition
-                .list_key_fields(tally)
+                .list_choices(tally)
                 .into_iter()
-                .zip(source.definition.list_key_fields(rules)),
+                .map(str::to_owned),
         );
-        let mut rows = source.list_part_rows();
-        rows.retain_mut(|row| translate_key(&mut row.key, &fields));
-        close_gaps(&mut rows);
-
-        let decimals = rules
-            .measure
-            .field()
-            .map_or(0, |field| source.definition.fields[field].decimals);
-        if part.yields == PartYield::Value {
-            self.decimals = self.decimals.max(decimals);
-            self.is_duration = rules.measures_time(&source.definition.fields);
+        for choice in self.choices.chunks(1) {
+            find_slot(choice);
         }
-        let factor = find_factor(part, decimals, &rows);
-        let can_add_rows = matches!(rules.measure, Measure::Count | Measure::Sum(_))
-            && !matches!(part.yields, PartYield::Points(_));
 
-        // Rows are sorted, so those that get the same follow each other.
-        let mut last = None;
-        for row in rows {
-            let position = self.find_row(positions, definition, tally, row.key);
-            let Some((place, value)) = row.result else {
-                continue;
-            };
-            let earned = match &part.yields {
-                PartYield::Points(points) => {
-                    (points.get(place as usize - 1).copied().unwrap_or(0), 1)
-                }
-                PartYield::Value | PartYield::Share => value,
-            };
-            if last.replace(earned) != Some(earned) {
-                self.amounts.push(&factor * divide(earned.0, earned.1));
-            }
-
-            let mut amount = self.amounts.len() - 1;
-            match &mut self.rows[position].cells[column] {
-                cell @ None => *cell = Some(Cell { amount, place }),
-                // This contest takes two rows of the other one for the same.
-                Some(cell) if can_add_rows => {
-                    self.amounts
-                        .push(&self.amounts[amount] + &self.amounts[cell.amount]);
-                    amount += 1;
-                    cell.amount = amount;
-                    last = None;
-                }
-                Some(_) => {}
-            }
+        self.parts
+            .resize_with(source.parts.len(), FollowedPart::default);
+        for (followed, part) in self.parts.iter_mut().zip(&source.parts) {
+            followed.follow(part, &mut find_slot);
+        }
+        for (followed, part) in self.parts.iter_mut().zip(&source.parts) {
+            followed.fill_cells(part, self.slots.len());
         }
     }
 
     /// Where the lowest total wins, a row needs all parts, because a missing one would improve it.
-    fn add_up(&mut self, tally: &Tally) {
-        for row in &mut self.rows {
-            if !tally.order.is_descending() && row.cells.iter().any(Option::is_none) {
+    fn estimate_totals(&mut self, tally: &Tally) {
+        let (sign, needed) = if tally.order.is_descending() {
+            (-1.0, 1)
+        } else {
+            (1.0, self.parts.len())
+        };
+        self.estimates.clear();
+        self.margin = 0.0;
+
+        for (by_id, (_, &slot)) in self.slots.iter_from(0).enumerate() {
+            let has_left = self
+                .parts
+                .iter()
+                .all(|part| part.cells[slot].position.is_none());
+            if has_left && slot >= self.choices.len() {
                 continue;
             }
-            let amounts = row
-                .cells
+
+            let (mut total, mut size, mut amounts) = (0.0, 0.0, 0);
+            for amount in self
+                .parts
                 .iter()
-                .flatten()
-                .map(|cell| &self.amounts[cell.amount]);
-            let exact = amounts.cloned().reduce(|sum, amount| sum + amount);
-            row.total = exact.map(|exact| Total {
-                rounded: exact.to_f64().unwrap_or_default(),
-                exact,
-            });
-        }
-    }
+                .filter_map(|part| part.estimate_amount(slot))
+            {
+                total += amount;
+                size += amount.abs();
+                amounts += 1;
+            }
 
-    fn sort(&mut self, tally: &Tally, combination: &Combination) {
-        let compare = |one: &CombinedRow, other: &CombinedRow| {
-            let (Some(own), Some(others)) = (&one.total, &other.total) else {
-                return one.total.is_none().cmp(&other.total.is_none());
-            };
-            let order = own.partial_cmp(others).unwrap_or(Ordering::Equal);
-            let order = if tally.order.is_descending() {
-                order.reverse()
+            let cost = if amounts >= needed {
+                sign * total
             } else {
-                order
+                f64::INFINITY
             };
-
-            let [own, others] = [one, other].map(|row| {
-                combination
-                    .then
-                    .iter()
-                    .map(|part| row.cells[*part].map_or(u64::MAX, |cell| cell.place))
-            });
-            order.then_with(|| own.cmp(others))
-        };
-        self.rows
-            .sort_unstable_by(|one, other| compare(one, other).then_with(|| one.id.cmp(&other.id)));
-
-        for position in 0..self.count_placed() {
-            let before = position.checked_sub(1).map(|before| &self.rows[before]);
-            let shared = before.filter(|before| compare(before, &self.rows[position]).is_eq());
-            self.rows[position].place =
-                shared.map_or(Some(position as u64 + 1), |before| before.place);
+            self.estimates.push(Estimate { cost, slot, by_id });
+            self.margin = self.margin.max(MAX_ERROR * size);
         }
+        self.estimates
+            .sort_unstable_by(|one, other| one.cost.total_cmp(&other.cost));
     }
 
     /// Shows whole numbers as such, and others with as many decimals as tell different totals apart.
-    fn choose_decimals(&mut self) {
-        let scale = divide(decimal::scale(self.decimals), 1);
-        if self
-            .amounts
+    fn choose_format(&mut self, source: &CombinedSource<'_>) {
+        self.decimals = 0;
+        for part in source
+            .parts
             .iter()
-            .all(|amount| (amount * &scale).is_integer())
+            .filter(|part| part.part.yields == PartYield::Value)
+        {
+            self.decimals = self.decimals.max(part.count_decimals());
+            self.is_duration = part
+                .source
+                .tally()
+                .measures_time(&part.source.definition.fields);
+        }
+        if self
+            .parts
+            .iter()
+            .all(|part| part.fits_decimals(self.decimals))
         {
             return;
         }
 
-        let mut totals = Vec::from_iter(
-            self.rows
-                .iter()
-                .filter_map(|row| Some(row.total.as_ref()?.rounded)),
-        );
-        totals.dedup();
+        let placed = &self.estimates[..self.count_placed()];
         let tells_apart = |decimals: &u8| {
-            let scale = decimal::scale(*decimals) as f64;
-            totals
-                .windows(2)
-                .all(|pair| (pair[0] * scale).round() != (pair[1] * scale).round())
+            let round = |row: &Estimate| (row.cost * decimal::scale(*decimals) as f64).round();
+            let mut pairs = placed.array_windows();
+            pairs.all(|[one, next]| self.are_close(one, next) || round(one) != round(next))
         };
         self.decimals = (self.decimals.max(SHOWN_DECIMALS)..MAX_DECIMALS)
             .find(tells_apart)
             .unwrap_or(MAX_DECIMALS);
     }
 
+    fn are_close(&self, one: &Estimate, next: &Estimate) -> bool {
+        next.cost <= one.cost + self.margin
+    }
+
     pub(super) fn count_rows(&self) -> usize {
-        self.rows.len()
+        self.estimates.len()
     }
 
     pub(super) fn count_placed(&self) -> usize {
-        self.rows.partition_point(|row| row.total.is_some())
+        self.estimates.partition_point(|row| row.cost.is_finite())
     }
 
     /// Returns the position of the row with this id.
-    pub(super) fn find_position(&self, id: &str) -> Option<usize> {
-        self.rows.iter().position(|row| row.id == id)
+    pub(super) fn find_position(&self, source: &CombinedSource<'_>, id: &str) -> Option<usize> {
+        let slot = *self.slots.get(id)?;
+        let estimated = self.estimates.iter().position(|row| row.slot == slot)?;
+
+        let start = self.find_first_close(estimated);
+        Some(
+            start
+                + self
+                    .list_places(source, start)
+                    .position(|(other, _)| other == slot)?,
+        )
     }
 
-    /// Returns the rows, after skipping some.
-    pub(super) fn list_rows(&self, offset: usize) -> impl Iterator<Item = RankingRow> {
-        self.rows.iter().skip(offset).map(|row| RankingRow {
-            key: row.key.clone(),
-            place: row.place,
-            value: row.total.as_ref().map(|total| self.show(&total.exact)),
-            columns: row
-                .cells
-                .iter()
-                .map(|cell| cell.map(|cell| self.show(&self.amounts[cell.amount])))
-                .collect(),
-            is_only_listed: false,
+    /// Returns some rows, after skipping others.
+    pub(super) fn list_rows(
+        &self,
+        source: &CombinedSource<'_>,
+        offset: usize,
+        length: usize,
+    ) -> Vec<RankingRow> {
+        let start = self.find_first_close(offset);
+        let places = Vec::from_iter(
+            self.list_places(source, start)
+                .skip(offset - start)
+                .take(length),
+        );
+
+        let name_choice = |slot: usize| Some(vec![self.choices.get(slot)?.clone()]);
+        let mut keys = Vec::from_iter(places.iter().map(|&(slot, _)| (slot, name_choice(slot))));
+        for (followed, part) in self.parts.iter().zip(&source.parts) {
+            followed.add_keys(part, &mut keys);
+        }
+
+        let rows = places
+            .into_iter()
+            .zip(keys)
+            .map(|((slot, place), (_, key))| {
+                let amounts = self.parts.iter().map(|part| part.compute_amount(slot));
+                RankingRow {
+                    key: key.unwrap_or_default(),
+                    place,
+                    value: place.map(|_| self.show(&self.compute_total(slot))),
+                    columns: amounts.map(|amount| Some(self.show(&amount?))).collect(),
+                    is_only_listed: false,
+                }
+            });
+        rows.collect()
+    }
+
+    /// Returns the position at which the close estimates around another position begin.
+    fn find_first_close(&self, position: usize) -> usize {
+        let Some(estimates) = self.estimates.get(..=position) else {
+            return self.estimates.len();
+        };
+        let mut pairs = estimates.array_windows();
+        pairs
+            .rposition(|[one, next]| !self.are_close(one, next))
+            .map_or(0, |before| before + 1)
+    }
+
+    /// Returns the slots with their places, from the beginning of some close estimates on.
+    fn list_places(
+        &self,
+        source: &CombinedSource<'_>,
+        start: usize,
+    ) -> impl Iterator<Item = (usize, Option<u64>)> {
+        let mut better = start;
+        let groups = self.estimates[start..].chunk_by(|one, next| self.are_close(one, next));
+        groups.flat_map(move |close| {
+            let places = self.sort_exactly(source, close.to_vec(), better);
+            better += close.len();
+            places
         })
+    }
+
+    /// Returns the slots of close estimates with their places, which follow those of some better rows.
+    fn sort_exactly(
+        &self,
+        source: &CombinedSource<'_>,
+        mut rows: Vec<Estimate>,
+        better: usize,
+    ) -> Vec<(usize, Option<u64>)> {
+        if rows[0].cost.is_infinite() {
+            rows.sort_unstable_by_key(|row| row.by_id);
+            return rows.iter().map(|row| (row.slot, None)).collect();
+        }
+
+        // Most of these rows have earned the same, so they need only one total.
+        let earned = |slot: usize| self.parts.iter().map(move |part| part.cells[slot].earned);
+        rows.sort_unstable_by(|one, other| earned(one.slot).cmp(earned(other.slot)));
+        let alike = rows.chunk_by(|one, other| earned(one.slot).eq(earned(other.slot)));
+        let mut totals = Vec::from_iter(alike.map(|rows| (self.compute_total(rows[0].slot), rows)));
+        totals.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+        if source.tally.order.is_descending() {
+            totals.reverse();
+        }
+
+        let then = |slot: usize| {
+            source
+                .then
+                .iter()
+                .map(move |part| self.parts[*part].cells[slot].place)
+        };
+        let mut places = Vec::new();
+        for equal in totals.chunk_by(|(one, _), (other, _)| one == other) {
+            let mut rows = Vec::from_iter(equal.iter().flat_map(|(_, rows)| *rows));
+            rows.sort_unstable_by(|one, other| {
+                then(one.slot)
+                    .cmp(then(other.slot))
+                    .then(one.by_id.cmp(&other.by_id))
+            });
+
+            for tied in rows.chunk_by(|one, other| then(one.slot).eq(then(other.slot))) {
+                let place = (better + places.len()) as u64 + 1;
+                places.extend(tied.iter().map(|row| (row.slot, Some(place))));
+            }
+        }
+        places
+    }
+
+    fn compute_total(&self, slot: usize) -> BigRational {
+        self.parts
+            .iter()
+            .filter_map(|part| part.compute_amount(slot))
+            .sum()
     }
 
     fn show(&self, value: &BigRational) -> RowValue {
@@ -308,78 +371,4 @@ impl CombinedTally {
             ..RowValue::whole(units)
         }
     }
-}
-
-/// Moves rows up to the places of those that were left out.
-fn close_gaps(rows: &mut [PartRow]) {
-    let (mut old_place, mut new_place) = (0, 0);
-    for ((place, _), position) in rows
-        .iter_mut()
-        .filter_map(|row| row.result.as_mut())
-        .zip(1..)
-    {
-        if *place != old_place {
-            (old_place, new_place) = (*place, position);
-        }
-        *place = new_place;
-    }
-}
-
-/// Returns what a row gets for each unit of its value, or for each point.
-fn find_factor(part: &Part, decimals: u8, rows: &[PartRow]) -> BigRational {
-    let weight = divide(part.weight, decimal::scale(WEIGHT_DECIMALS));
-    match part.yields {
-        PartYield::Points(_) => weight,
-        PartYield::Value => weight / divide(decimal::scale(decimals), 1),
-        PartYield::Share => {
-            let mut by_denominator = HashMap::<i64, i128>::new();
-            for (_, (numerator, denominator)) in rows.iter().filter_map(|row| row.result) {
-                *by_denominator.entry(denominator).or_default() += i128::from(numerator);
-            }
-            let sums = by_denominator.into_iter();
-            let total: BigRational = sums
-                .map(|(denominator, sum)| BigRational::new(sum.into(), denominator.into()))
-                .sum();
-            if total.is_zero() {
-                total
-            } else {
-                weight / total
-            }
-        }
-    }
-}
-
-/// Gives a key of a part the names of the combined tally. `fields` has the fields of both, those of the part second.
-/// Returns false if the combined tally leaves the row out.
-fn translate_key(key: &mut [String], fields: &[(&BallotField, &BallotField)]) -> bool {
-    if !key.is_empty() && key.iter().all(String::is_empty) {
-        return false;
-    }
-
-    for (text, (own, other)) in key.iter_mut().zip(fields) {
-        // Either contest may have renamed a choice.
-        let earlier = other
-            .renamed
-            .iter()
-            .filter(|(_, new)| new == text)
-            .map(|(old, _)| old.as_str());
-        let mut names = std::iter::once(text.as_str()).chain(earlier);
-        if names.clone().any(|name| own.is_removed(name)) {
-            return false;
-        }
-
-        let known = names.find_map(|name| {
-            own.find_current_name(name)
-                .or_else(|| own.guess_choice(name))
-        });
-        if let Some(known) = known.map(str::to_owned) {
-            *text = known;
-        } else if let Some(units) = own
-            .parse_units(text)
-            .filter(|_| own.decimals > 0 || own.is_duration)
-        {
-            *text = own.format_units(units);
-        }
-    }
-    true
 }

@@ -20,6 +20,8 @@ tallies:
   best: {by: [player], best: points, then: [mean, games]}
   mean: {by: [player], average: points, min_ballots: 2}
   total: {by: [player], sum: points, order: ascending, min_ballots: 2}
+  values: {combine: {games: {by: share}, best: {}, mean: {weight: 0.3}}, then: [best]}
+  places: {combine: {games: {points: [3, 2, 1]}, total: {points: [5, 1]}}, then: [games]}
 ";
 
 #[test]

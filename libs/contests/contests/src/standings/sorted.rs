@@ -20,6 +20,8 @@ use crate::{
 const RANK_END: char = ' ';
 /// Separates an id from one of its keys. No text of a ballot contains it.
 const ID_END: char = '\0';
+/// Begins the sort keys of [`RowGroup::OnlyListed`].
+const ONLY_LISTED: &str = "3";
 
 /// Parts of a ranking, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,13 +46,34 @@ impl RowGroup {
             Self::TooFew => "1".to_owned(),
             Self::WithoutKey => "2".to_owned(),
             Self::OnlyListed(position) => {
-                let mut key = "3".to_owned();
+                let mut key = ONLY_LISTED.to_owned();
                 push_integer(&mut key, position as i128);
                 key
             }
             Self::WithoutValue => "4".to_owned(),
         }
     }
+}
+
+/// Returns the sort key of a row with a place, from numbers that are lower for better rows.
+pub(super) fn join_sort_key(numbers: &[i128], id: &str) -> String {
+    let mut key = RowGroup::Ranked.to_sort_key();
+    for number in numbers {
+        push_integer(&mut key, *number);
+    }
+    format!("{key}{RANK_END}{id}")
+}
+
+pub(super) fn extract_id(sort_key: &str) -> &str {
+    sort_key.split_once(RANK_END).map_or("", |(_, id)| id)
+}
+
+/// Returns the part of a sort key that rows with the same place share.
+pub(super) fn extract_tie(sort_key: &str) -> &str {
+    if sort_key.starts_with(ONLY_LISTED) {
+        return ONLY_LISTED;
+    }
+    sort_key.split_once(RANK_END).map_or("", |(rank, _)| rank)
 }
 
 /// One row of a [`SortedTally`].
@@ -200,7 +223,8 @@ impl<'c> RowReader<'c> {
 /// The order of all rows of a tally. Their values stay in the counters, so each method needs a reader of those.
 #[derive(Debug)]
 pub(super) struct SortedTally {
-    sort_keys: TextMap<()>,
+    /// True for the rows that have ballots.
+    pub(super) sort_keys: TextMap<bool>,
     /// Ids, each with a key that is another spelling or an earlier name of it.
     aliases: TextMap<()>,
     /// One per column.
@@ -268,7 +292,7 @@ impl SortedTally {
         };
         let sort_key = reader.to_sort_key(id, &row);
         if change > 0 {
-            self.sort_keys.insert(&sort_key, ());
+            self.sort_keys.insert(&sort_key, row.has_ballots);
         } else {
             self.sort_keys.remove(&sort_key);
         }
@@ -282,6 +306,10 @@ impl SortedTally {
         self.sort_keys.count_before(&group.to_sort_key())
     }
 
+    pub(super) fn read_row(&self, reader: &RowReader<'_>, id: &str) -> Option<SortedRow> {
+        reader.to_row(id, &reader.read_cells(id, &self.aliases))
+    }
+
     /// Returns the rows with their places, after skipping some.
     pub(super) fn list_rows(
         &self,
@@ -289,9 +317,9 @@ impl SortedTally {
         offset: usize,
     ) -> impl Iterator<Item = (Option<u64>, SortedRow)> {
         let sort_keys = self.sort_keys.iter_from(offset);
-        sort_keys.filter_map(move |(sort_key, ())| {
+        sort_keys.filter_map(move |(sort_key, _)| {
             let (rank, id) = sort_key.split_once(RANK_END)?;
-            let row = reader.to_row(id, &reader.read_cells(id, &self.aliases))?;
+            let row = self.read_row(reader, id)?;
 
             let better = match (row.group, row.value) {
                 (RowGroup::Ranked, _) => Some(self.sort_keys.count_before(rank)),
@@ -308,7 +336,7 @@ impl SortedTally {
     pub(super) fn find_position(&self, reader: &RowReader<'_>, key: &str) -> Option<usize> {
         let key = normalized(key);
         let id = identify_key(&key, &reader.fields);
-        let row = reader.to_row(&id, &reader.read_cells(&id, &self.aliases))?;
+        let row = self.read_row(reader, &id)?;
         Some(self.sort_keys.count_before(&reader.to_sort_key(&id, &row)))
     }
 }

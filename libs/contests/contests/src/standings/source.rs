@@ -8,15 +8,16 @@ use std::{
 use super::{
     Counters, FoundRow, PartColumn, Ranking, RankingIndex, RankingKind, RankingRow,
     StandingsFilter, Surroundings, TimedCounters,
-    combined::CombinedTally,
+    combined::{CombinedSource, Ratio},
     rows::identify_key,
-    sorted::{RowGroup, RowReader, SortedRow},
+    sorted::{RowGroup, RowReader, SortedRow, join_sort_key},
 };
 use crate::{
     catch_up::{Coverage, Cut},
     definition::{BallotField, Combination, Definition, FieldType, Measure, Method, Tally},
     ledger::KEY_SEPARATOR,
     period::Period,
+    text_map::TextMap,
 };
 
 /// What the rankings of a round are made from.
@@ -68,8 +69,8 @@ pub(super) struct TallySource<'a> {
 /// A row of a part of a combined tally.
 pub(super) struct PartRow {
     pub(super) key: Vec<String>,
-    /// Its place, and its value in units as numerator and denominator. `None` if it has no place, or no ballots.
-    pub(super) result: Option<(u64, (i64, i64))>,
+    /// In units. `None` if it has no place, or no ballots.
+    pub(super) value: Option<Ratio>,
 }
 
 impl<'a> RoundSource<'a> {
@@ -214,10 +215,10 @@ impl<'a> TallySource<'a> {
         let position = self
             .parse_wanted_key(filter)
             .and_then(|key| sorted.find_position(&reader, &key));
-        ranking.fill(filter, position, |offset| {
-            sorted
-                .list_rows(&reader, offset)
-                .map(|(place, row)| self.show_row(&index, place, &row))
+        ranking.fill(filter, position, |offset, length| {
+            let rows = sorted.list_rows(&reader, offset).take(length);
+            rows.map(|(place, row)| self.show_row(&index, place, &row))
+                .collect()
         });
     }
 
@@ -238,8 +239,14 @@ impl<'a> TallySource<'a> {
         let position = self
             .parse_wanted_key(filter)
             .and_then(|key| result.rows.iter().position(|row| row.key[0] == key));
-        ranking.fill(filter, position, |offset| {
-            result.rows.iter().skip(offset).cloned()
+        ranking.fill(filter, position, |offset, length| {
+            result
+                .rows
+                .iter()
+                .skip(offset)
+                .take(length)
+                .cloned()
+                .collect()
         });
     }
 
@@ -260,10 +267,11 @@ impl<'a> TallySource<'a> {
         let mut known = shared
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner);
-        known.take_if(|known| !known.describes(parts));
-        let combined = known.get_or_insert_with(|| {
-            CombinedTally::new(self.definition, self.tally(), combination, parts)
-        });
+        // A panic leaves nothing that is half updated.
+        let mut combined = known.take().unwrap_or_default();
+        let source = CombinedSource::new(self.definition, self.tally(), combination, parts);
+        combined.update(&source);
+        let combined = known.insert(combined);
 
         ranking.then = combination
             .then
@@ -281,43 +289,63 @@ impl<'a> TallySource<'a> {
             let key = Vec::from_iter(parts.map(|(part, field)| {
                 format_number(field, part).unwrap_or_else(|| part.to_owned())
             }));
-            combined.find_position(&self.definition.identify_row(self.tally(), &key))
+            combined.find_position(&source, &self.definition.identify_row(self.tally(), &key))
         });
-        ranking.fill(filter, position, |offset| combined.list_rows(offset));
+        ranking.fill(filter, position, |offset, length| {
+            combined.list_rows(&source, offset, length)
+        });
     }
 
-    /// Returns all rows, best first.
-    pub(super) fn list_part_rows(&self) -> Vec<PartRow> {
+    /// Calls `read` with the sort keys of all rows, and with a function that returns the row with an id.
+    pub(super) fn read_as_part(
+        &self,
+        read: impl FnOnce(&TextMap<bool>, &dyn Fn(&str) -> Option<PartRow>),
+    ) {
         let tally = self.tally();
         if tally.method == Method::Runoff {
-            let mut ranking = Ranking::default();
-            self.fill_runoff(&mut ranking, StandingsFilter::default());
-            let to_part_row = |row: RankingRow| PartRow {
-                result: if row.is_only_listed {
-                    None
-                } else {
-                    row.place.zip(row.value.map(|value| (value.units, 1)))
-                },
-                key: row.key,
-            };
-            return ranking.rows.into_iter().map(to_part_row).collect();
+            return self.read_runoff_as_part(read);
         }
 
         let mut index = self.update_index();
         index.add_tally(self.definition, self.at);
+        let sorted = &index.sorted[&self.at];
         let reader = RowReader::new(self.definition, tally, self.counters);
 
-        let mut rows = Vec::new();
-        for (place, row) in index.sorted[&self.at].list_rows(&reader, 0) {
+        read(&sorted.sort_keys, &|id| {
+            let row = sorted.read_row(&reader, id)?;
+            let has_place = matches!(row.group, RowGroup::Ranked | RowGroup::OnlyListed(_));
             // Where the fewest win, having no ballots is a result.
-            let has_result = row.has_ballots || !tally.order.is_descending();
-            let value = if has_result { row.value } else { None };
-            rows.push(PartRow {
+            let has_result = has_place && (row.has_ballots || !tally.order.is_descending());
+
+            let value = row.value.map(|value| (value.numerator, value.denominator));
+            Some(PartRow {
                 key: self.show_key(&index, &row.key),
-                result: place.zip(value.map(|value| (value.numerator, value.denominator))),
-            });
+                value: if has_result { value } else { None },
+            })
+        });
+    }
+
+    fn read_runoff_as_part(
+        &self,
+        read: impl FnOnce(&TextMap<bool>, &dyn Fn(&str) -> Option<PartRow>),
+    ) {
+        let mut ranking = Ranking::default();
+        self.fill_runoff(&mut ranking, StandingsFilter::default());
+        let count_votes = |row: &RankingRow| row.value.as_ref().map_or(0, |value| value.units);
+
+        let mut sort_keys = TextMap::default();
+        for row in &ranking.rows {
+            let numbers = [row.place.unwrap_or(0).into(), count_votes(row).into()];
+            sort_keys.insert(&join_sort_key(&numbers, &row.key[0]), !row.is_only_listed);
         }
-        rows
+
+        read(&sort_keys, &|id| {
+            let row = ranking.rows.iter().find(|row| row.key[0] == id)?;
+            Some(PartRow {
+                key: row.key.clone(),
+                value: (!row.is_only_listed).then(|| (count_votes(row), 1)),
+            })
+        });
     }
 
     fn show_row(&self, index: &RankingIndex, place: Option<u64>, row: &SortedRow) -> RankingRow {
@@ -352,12 +380,12 @@ impl<'a> TallySource<'a> {
 }
 
 impl Ranking {
-    /// Adds the rows that a filter selects. `position` is that of the row with its key, and `list_rows` skips some rows.
-    fn fill<I: Iterator<Item = RankingRow>>(
+    /// Adds the rows that a filter selects. `position` is that of the row with its key, and `list_rows` takes an offset and a length.
+    fn fill(
         &mut self,
         filter: StandingsFilter<'_>,
         position: Option<usize>,
-        list_rows: impl FnOnce(usize) -> I,
+        list_rows: impl FnOnce(usize, usize) -> Vec<RankingRow>,
     ) {
         let (offset, length) = match (filter.around, position) {
             (None, _) => (filter.offset, filter.top.unwrap_or(usize::MAX)),
@@ -369,7 +397,7 @@ impl Ranking {
         };
 
         self.offset = offset;
-        self.rows = list_rows(offset).take(length).collect();
+        self.rows = list_rows(offset, length);
         self.found = position.map(|position| FoundRow {
             offset: position,
             rank: self.rows.get(position - offset).and_then(|row| row.place),

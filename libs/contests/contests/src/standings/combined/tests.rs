@@ -65,6 +65,32 @@ fn equal_sums_of_fractions_share_a_place() {
 }
 
 #[test]
+fn totals_that_floating_point_cannot_tell_apart_get_different_places() {
+    let fields =
+        "{band: {type: string, values: [A, B]}, big: {type: integer}, small: {type: integer}}";
+    let tallies = "big: {by: [band], sum: big}, small: {by: [band], sum: small}, \
+        all: {combine: {big: {weight: 10000}, small: {weight: 0.0001}}}";
+    let definition = define("c", fields, tallies);
+    let ballots = [
+        "'band':'A','big':1000000000,'small':1",
+        "'band':'B','big':1000000000,'small':2",
+    ];
+
+    let ranking = rank(
+        &definition,
+        &count(&definition, &ballots),
+        &RankingInputs::default(),
+    );
+    let places = Vec::from_iter(
+        ranking
+            .rows
+            .iter()
+            .map(|row| (row.place, row.key[0].as_str())),
+    );
+    assert_eq!(places, [(Some(1), "B"), (Some(2), "A")]);
+}
+
+#[test]
 fn different_totals_never_look_equal() {
     let tallies = "sum: {by: [band], sum: score}, all: {combine: {sum: {weight: 0.01}}}";
     let table = tabulate(

@@ -139,11 +139,31 @@ impl Board {
                 .min_ballots
                 .map(|count| texts.min_scores.replace("{count}", &count.to_string())),
         ];
+        let mut rows = Vec::from_iter(shown.iter().map(to_row));
+        align_columns(&mut rows, titles.len());
         Self {
-            rows: shown.iter().map(to_row).collect(),
+            rows,
             omitted: ranking.total.saturating_sub(shown.len()),
             notes: notes.into_iter().flatten().collect(),
             warnings: list_warnings(ranking, texts),
+        }
+    }
+}
+
+/// Gives the values of each column the same length, with spaces that are as wide as a digit.
+fn align_columns(rows: &mut [Row], columns: usize) {
+    for column in 0..columns {
+        let cells = rows.iter().filter_map(|row| row.columns.get(column));
+        let width = cells
+            .map(|(_, value)| value.chars().count())
+            .max()
+            .unwrap_or(0);
+
+        for (_, value) in rows
+            .iter_mut()
+            .filter_map(|row| row.columns.get_mut(column))
+        {
+            *value = format!("{value:\u{2007}>width$}");
         }
     }
 }

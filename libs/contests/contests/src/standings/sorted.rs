@@ -85,8 +85,6 @@ pub(super) struct SortedRow {
     pub(super) value: Option<Fraction>,
     /// Values in the tallies that break ties.
     pub(super) then: Vec<Option<Fraction>>,
-    /// False if it is only listed, also in those tallies.
-    pub(super) has_ballots: bool,
     reached: Option<Moment>,
 }
 
@@ -185,7 +183,6 @@ impl<'c> RowReader<'c> {
             group,
             value,
             then: then.collect(),
-            has_ballots: cells.iter().any(Option::is_some),
             reached: cells[0].and_then(|cell| cell.reached),
         })
     }
@@ -223,8 +220,7 @@ impl<'c> RowReader<'c> {
 /// The order of all rows of a tally. Their values stay in the counters, so each method needs a reader of those.
 #[derive(Debug)]
 pub(super) struct SortedTally {
-    /// True for the rows that have ballots.
-    pub(super) sort_keys: TextMap<bool>,
+    pub(super) sort_keys: TextMap<()>,
     /// Ids, each with a key that is another spelling or an earlier name of it.
     aliases: TextMap<()>,
     /// One per column.
@@ -292,7 +288,7 @@ impl SortedTally {
         };
         let sort_key = reader.to_sort_key(id, &row);
         if change > 0 {
-            self.sort_keys.insert(&sort_key, row.has_ballots);
+            self.sort_keys.insert(&sort_key, ());
         } else {
             self.sort_keys.remove(&sort_key);
         }
@@ -317,7 +313,7 @@ impl SortedTally {
         offset: usize,
     ) -> impl Iterator<Item = (Option<u64>, SortedRow)> {
         let sort_keys = self.sort_keys.iter_from(offset);
-        sort_keys.filter_map(move |(sort_key, _)| {
+        sort_keys.filter_map(move |(sort_key, ())| {
             let (rank, id) = sort_key.split_once(RANK_END)?;
             let row = self.read_row(reader, id)?;
 

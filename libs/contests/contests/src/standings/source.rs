@@ -69,7 +69,7 @@ pub(super) struct TallySource<'a> {
 /// A row of a part of a combined tally.
 pub(super) struct PartRow {
     pub(super) key: Vec<String>,
-    /// In units. `None` if it has no place, or no ballots.
+    /// In units. `None` if it has no place.
     pub(super) value: Option<Ratio>,
 }
 
@@ -299,7 +299,7 @@ impl<'a> TallySource<'a> {
     /// Calls `read` with the sort keys of all rows, and with a function that returns the row with an id.
     pub(super) fn read_as_part(
         &self,
-        read: impl FnOnce(&TextMap<bool>, &dyn Fn(&str) -> Option<PartRow>),
+        read: impl FnOnce(&TextMap<()>, &dyn Fn(&str) -> Option<PartRow>),
     ) {
         let tally = self.tally();
         if tally.method == Method::Runoff {
@@ -313,21 +313,20 @@ impl<'a> TallySource<'a> {
 
         read(&sorted.sort_keys, &|id| {
             let row = sorted.read_row(&reader, id)?;
-            let has_place = matches!(row.group, RowGroup::Ranked | RowGroup::OnlyListed(_));
-            // Where the fewest win, having no ballots is a result.
-            let has_result = has_place && (row.has_ballots || !tally.order.is_descending());
-
-            let value = row.value.map(|value| (value.numerator, value.denominator));
+            let value = match row.group {
+                RowGroup::Ranked | RowGroup::OnlyListed(_) => row.value,
+                _ => None,
+            };
             Some(PartRow {
                 key: self.show_key(&index, &row.key),
-                value: if has_result { value } else { None },
+                value: value.map(|value| (value.numerator, value.denominator)),
             })
         });
     }
 
     fn read_runoff_as_part(
         &self,
-        read: impl FnOnce(&TextMap<bool>, &dyn Fn(&str) -> Option<PartRow>),
+        read: impl FnOnce(&TextMap<()>, &dyn Fn(&str) -> Option<PartRow>),
     ) {
         let mut ranking = Ranking::default();
         self.fill_runoff(&mut ranking, StandingsFilter::default());
@@ -336,14 +335,14 @@ impl<'a> TallySource<'a> {
         let mut sort_keys = TextMap::default();
         for row in &ranking.rows {
             let numbers = [row.place.unwrap_or(0).into(), count_votes(row).into()];
-            sort_keys.insert(&join_sort_key(&numbers, &row.key[0]), !row.is_only_listed);
+            sort_keys.insert(&join_sort_key(&numbers, &row.key[0]), ());
         }
 
         read(&sort_keys, &|id| {
             let row = ranking.rows.iter().find(|row| row.key[0] == id)?;
             Some(PartRow {
                 key: row.key.clone(),
-                value: (!row.is_only_listed).then(|| (count_votes(row), 1)),
+                value: Some((count_votes(row), 1)),
             })
         });
     }

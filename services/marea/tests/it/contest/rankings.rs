@@ -42,7 +42,7 @@ fn the_sample_counts_a_table_with_one_column_per_place_and_so_does_its_copy() {
     );
     ok(live.run("cast votes.csv --contest festival"));
 
-    let result = "place,bands,total,jury,audience\n1,Luna Roja,40,20,20\n2,Quetzal,40,30,10\n3,Sol Negro,20,,20\n,Los Volcanes,,,\n,Marea Alta,,,\n";
+    let result = "place,bands,total,jury,audience\n1,Luna Roja,40,20,20\n2,Quetzal,40,30,10\n3,Sol Negro,20,0,20\n4,Los Volcanes,0,0,0\n4,Marea Alta,0,0,0\n";
     let runoff = "place,bands,votes,round_1,round_2\n1,Luna Roja,3,2,3\n2,Sol Negro,2,2,2\n3,Quetzal,1,1,\n4,Marea Alta,0,,\n4,Los Volcanes,0,,\n";
     expect_table(&live, "festival", result);
     expect_table(&live, "festival --tally favorite", runoff);
@@ -152,7 +152,7 @@ fn a_combined_ranking_is_final_only_with_its_parts_and_has_no_rows_without_one()
     expect_table(
         &live,
         "show",
-        "place,band,total,own,votes\n1,Luna,2,,2\n2,Sol,1,1,\n,Mar,,,\n",
+        "place,band,total,own,votes\n1,Luna,2,0,2\n2,Sol,1,1,0\n3,Mar,0,0,0\n",
     );
 
     ok(live.run("contest close show"));

@@ -56,7 +56,7 @@ impl<'a> PartSource<'a> {
 #[derive(Debug, Default)]
 pub(super) struct FollowedPart {
     /// State that it describes.
-    sort_keys: TextMap<bool>,
+    sort_keys: TextMap<()>,
     /// The slot and the value of each row that the combined tally keeps, by sort key.
     rows: TextMap<(usize, Option<Ratio>)>,
     /// By slot.
@@ -109,11 +109,10 @@ impl FollowedPart {
 
     /// Fills the cells of this many slots. Rows move up to the places of those that were left out.
     pub(super) fn fill_cells(&mut self, part: &PartSource<'_>, slots: usize) {
-        let yields = &part.part.yields;
-        let can_add_rows = matches!(
-            part.source.tally().measure,
-            Measure::Count | Measure::Sum(_)
-        ) && !matches!(yields, PartYield::Points(_));
+        let (tally, yields) = (part.source.tally(), &part.part.yields);
+        let can_add_rows = matches!(tally.measure, Measure::Count | Measure::Sum(_))
+            && !matches!(yields, PartYield::Points(_));
+        let most_votes_win = tally.measure == Measure::Count && tally.order.is_descending();
         self.cells.clear();
         self.cells.resize(slots, Cell::EMPTY);
 
@@ -125,6 +124,12 @@ impl FollowedPart {
                 continue;
             };
 
+            // A choice without a vote earns nothing. Until any choice has one, the part has no result.
+            let has_no_vote = most_votes_win && value.0 == 0;
+            if has_no_vote && placed == 0 {
+                continue;
+            }
+
             placed += 1;
             let tie = Some(extract_tie(sort_key));
             if tie != last_tie {
@@ -132,6 +137,7 @@ impl FollowedPart {
             }
 
             let earned = match yields {
+                PartYield::Points(_) if has_no_vote => (0, 1),
                 PartYield::Points(points) => {
                     (points.get(place as usize - 1).copied().unwrap_or(0), 1)
                 }

@@ -60,14 +60,13 @@ fn equal_sums_of_fractions_share_a_place() {
     let table = tabulate(tallies, &[a1, b1, b1, a2, a2, b2]);
     assert_eq!(
         table,
-        "place,band,total,one,two\n1,A,100.00,33.33,66.67\n1,B,100.00,66.67,33.33\n,C,,,\n"
+        "place,band,total,one,two\n1,A,100.00,33.33,66.67\n1,B,100.00,66.67,33.33\n3,C,0.00,0.00,0.00\n"
     );
 }
 
 #[test]
 fn totals_that_floating_point_cannot_tell_apart_get_different_places() {
-    let fields =
-        "{band: {type: string, values: [A, B]}, big: {type: integer}, small: {type: integer}}";
+    let fields = "{band: {type: string, values: [A, B]}, big: {type: integer, min: 0, max: 1000000000}, small: {type: integer, min: 0, max: 9}}";
     let tallies = "big: {by: [band], sum: big}, small: {by: [band], sum: small}, \
         all: {combine: {big: {weight: 10000}, small: {weight: 0.0001}}}";
     let definition = define("c", fields, tallies);
@@ -88,6 +87,19 @@ fn totals_that_floating_point_cannot_tell_apart_get_different_places() {
             .map(|row| (row.place, row.key[0].as_str())),
     );
     assert_eq!(places, [(Some(1), "B"), (Some(2), "A")]);
+}
+
+#[test]
+fn a_choice_without_votes_has_zero_once_its_part_has_any() {
+    let tallies = "one: {by: [band], where: {stage: 1}}, two: {by: [band], where: {stage: 2}}, \
+        all: {combine: {one: {points: [12, 10]}, two: {points: [12, 10]}}}";
+    assert!(tabulate(tallies, &[]).ends_with("\n,A,,,\n,B,,,\n,C,,,\n"));
+
+    let table = tabulate(tallies, &["'band':'B','stage':1"]);
+    assert!(
+        table.ends_with("\n1,B,12,12,\n2,A,0,0,\n2,C,0,0,\n"),
+        "{table}"
+    );
 }
 
 #[test]

@@ -115,8 +115,14 @@ impl Model {
             results.remove(&vec![String::new()]);
             let total: f64 = results.values().flatten().map(|(_, value)| value).sum();
 
+            let has_songs = part.by == ["order"];
+            if has_songs && total == 0.0 {
+                results.values_mut().for_each(|result| *result = None);
+            }
+
             for (key, result) in results {
                 let earn = |(place, value): (u64, f64)| match *yields {
+                    _ if has_songs && value == 0.0 => (place, 0.0),
                     "value" => (place, weight * value),
                     "share" => (place, weight * value / total),
                     _ => (

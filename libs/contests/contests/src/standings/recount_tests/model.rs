@@ -329,15 +329,13 @@ impl Model {
         }
     }
 
-    /// Returns the place and the exact value of each row of a tally that has a place and ballots.
+    /// Returns the place and the exact value of each row of a tally that has a place.
     pub fn list_results(&self, rule: &Rule, day: i64) -> BTreeMap<Vec<String>, Option<(u64, f64)>> {
         let groups = self.group(rule, day);
         let mut results = BTreeMap::new();
         for (key, (place, values)) in self.recount(rule, day) {
             let value = if rule.by == ["order"] {
-                values[0]
-                    .filter(|value| *value > 0)
-                    .map(|value| value as f64 / 100.0)
+                values[0].map(|value| value as f64 / 100.0)
             } else {
                 measure(rule, &groups[&key])
             };

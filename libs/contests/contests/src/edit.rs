@@ -57,9 +57,14 @@ impl Definition {
             let before = &self.fields[position];
             let belongs_to_other =
                 before.is_removed(new) || before.find_choice(new).is_some_and(|known| known != old);
-            if belongs_to_other || (field.max_choices.is_some() && new.contains(CHOICE_SEPARATOR)) {
+            if belongs_to_other {
                 return Err(refuse(&format!(
-                    "`{new}` is or was the name of another choice, or contains `;`"
+                    "`{new}` is or was the name of another choice"
+                )));
+            }
+            if field.max_choices.is_some() && new.contains(CHOICE_SEPARATOR) {
+                return Err(refuse(&format!(
+                    "`{new}` contains `;`, which separates the choices of a ballot"
                 )));
             }
             field
@@ -209,9 +214,12 @@ impl Definition {
             open: OpenPeriod::default(),
             ..self.clone()
         };
-        for field in &mut copy.fields {
-            field.renamed.clear();
-            field.removed.clear();
+        // Parts in other contests may still have rows with those names.
+        if self.list_part_contests().is_empty() {
+            for field in &mut copy.fields {
+                field.renamed.clear();
+                field.removed.clear();
+            }
         }
         copy.check_edit()
     }

@@ -92,8 +92,8 @@ impl Period {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Deserialize)]
 #[serde(try_from = "String")]
 pub enum PeriodDate {
-    /// A time in the contest's time zone.
-    Local(DateTime),
+    /// A time in the contest's time zone, and the hour, day or month that its text names.
+    Local(DateTime, PeriodLength),
     /// A time with an offset.
     Exact(Timestamp),
 }
@@ -103,15 +103,21 @@ impl FromStr for PeriodDate {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
-        let local = || text.parse().or_else(|_| format!("{text}-01").parse());
+        let named = if text.contains(['T', 't', ' ']) {
+            PeriodLength::Hour
+        } else {
+            PeriodLength::Day
+        };
+        let local = |text: &str, named| text.parse().map(|time| Self::Local(time, named));
         let date = text
             .parse()
             .map(Self::Exact)
-            .or_else(|_| local().map(Self::Local));
+            .or_else(|_| local(text, named))
+            .or_else(|_| local(&format!("{text}-01"), PeriodLength::Month));
 
         // These years leave room for the ends of every period.
         let year = date.as_ref().map_or(0, |date| match date {
-            Self::Local(time) => time.year(),
+            Self::Local(time, _) => time.year(),
             Self::Exact(time) => TimeZone::UTC.to_datetime(*time).year(),
         });
         match date {
@@ -134,7 +140,7 @@ impl TryFrom<String> for PeriodDate {
 impl fmt::Display for PeriodDate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Local(time) => time.fmt(f),
+            Self::Local(time, _) => time.fmt(f),
             Self::Exact(time) => time.fmt(f),
         }
     }
@@ -158,11 +164,22 @@ impl Definition {
     pub fn resolve_date(&self, date: PeriodDate) -> Timestamp {
         match date {
             PeriodDate::Exact(time) => time,
-            PeriodDate::Local(time) => self
+            PeriodDate::Local(time, _) => self
                 .find_time_zone()
                 .to_timestamp(time)
                 .unwrap_or(Timestamp::MAX),
         }
+    }
+
+    /// Returns the shortest period of the tallies that contains a date, or the day or month that it names if that is longer.
+    /// `None` if no tally has periods.
+    pub fn find_named_period(&self, date: PeriodDate) -> Option<Period> {
+        let shortest = self.tallies.iter().filter_map(|tally| tally.period).min()?;
+        let length = match date {
+            PeriodDate::Local(_, named) => shortest.max(named),
+            PeriodDate::Exact(_) => shortest,
+        };
+        Some(self.find_period(length, self.resolve_date(date)))
     }
 
     /// Returns the period of this length that contains a time.

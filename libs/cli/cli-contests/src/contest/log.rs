@@ -206,15 +206,9 @@ fn select_period(
     definition: Option<&Definition>,
     date: PeriodDate,
 ) -> Result<[(String, String); 2], Failure> {
-    let found = definition.and_then(|definition| {
-        let length = definition
-            .tallies
-            .iter()
-            .filter_map(|tally| tally.period)
-            .min()?;
-        (!definition.is_secret())
-            .then(|| definition.find_period(length, definition.resolve_date(date)))
-    });
+    let found = definition
+        .filter(|definition| !definition.is_secret())
+        .and_then(|definition| definition.find_named_period(date));
     let period = found.ok_or_else(|| {
         Failure::usage("--period needs a contest that has a tally with a `period`, and whose ballots are not secret")
     })?;

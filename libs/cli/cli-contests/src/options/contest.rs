@@ -311,7 +311,7 @@ pub struct ExportOptions {
     /// Round to show, from 1; `contest clear` starts the next one [default: the current one].
     #[arg(long, value_name = "N")]
     pub round: Option<Round>,
-    /// Only the ballots of the period with this date, by the shortest `period` of the contest's tallies.
+    /// Only the ballots of this hour, day or month, or of the shortest `period` of the tallies if that is longer.
     #[arg(long, value_name = "DATE")]
     pub period: Option<PeriodDate>,
     /// Format of the ballots.

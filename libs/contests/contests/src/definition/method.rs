@@ -244,6 +244,13 @@ impl Definition {
                 contest.name
             ));
         }
+        let awaits_this = contest.list_part_contests().contains(&self.name.as_str());
+        if awaits_this && self.has_reveal() && contest.has_reveal() {
+            return Err(format!(
+                "`{}` also combines this contest, so each would wait for the other's reveal; remove `reveal` from one of them",
+                contest.name
+            ));
+        }
         if tally.period.is_some() && contest.name_time_zone() != self.name_time_zone() {
             return Err(format!(
                 "the periods of `{name}` need `time_zone: {}` in this contest, too",

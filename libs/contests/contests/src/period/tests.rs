@@ -146,6 +146,22 @@ fn a_contest_without_a_time_zone_keeps_the_periods_of_its_limit() {
 }
 
 #[test]
+fn a_day_or_a_month_names_all_its_hours() {
+    let file = "name: c\ntitle: C\nkind: votes\nfields: {a: {type: string}}\ntallies: {t: {by: [a], period: hour}}";
+    let contest = Definition::parse(file).unwrap();
+
+    for (date, label) in [
+        ("2027-01-08T14", "2027-01-08 14:00"),
+        ("2027-01-08T14:30Z", "2027-01-08 14:00"),
+        ("2027-01-08", "2027-01-08"),
+        ("2027-01", "2027-01"),
+    ] {
+        let period = contest.find_named_period(date.parse().unwrap()).unwrap();
+        assert_eq!(period.label, label);
+    }
+}
+
+#[test]
 fn other_texts_are_no_dates() {
     for text in [
         "",

@@ -14,6 +14,7 @@ fn parse(name: &str, tallies: &str, keys: &str) -> Result<Definition, Vec<docume
 fn a_ranking_that_cannot_work_is_refused_with_the_reason() {
     let cases = [
         ("t: {by: [order]}", "", "t", "is ranked"),
+        ("t: {combine: {n: {weight: 0}}}", "", "t.combine", "above 0"),
         (
             "t: {by: [band], points: [2, 1]}",
             "",
@@ -205,6 +206,32 @@ fn a_part_is_refused_if_a_reader_may_not_read_its_contest() {
             .contains("the tenant `guest` would see `other`")
     );
     assert_eq!(check("access: {readers: [guest]}"), []);
+}
+
+#[test]
+fn two_contests_cannot_wait_for_each_others_reveal() {
+    let [one, two] = [("one", "two"), ("two", "one")].map(|(name, other)| {
+        let tally = format!("t: {{by: [band], combine: {{n: {{contest: {other}}}}}}}");
+        parse(name, &tally, "audience: {reveal: true}").unwrap()
+    });
+
+    let problems = one.check_other_parts(|_| Some(&two), true);
+    assert!(
+        problems[0].message.contains("remove `reveal`"),
+        "{problems:?}"
+    );
+}
+
+#[test]
+fn a_copy_keeps_the_names_that_parts_in_other_contests_need() {
+    let own = parse("c", "t: {by: [band], combine: {n: {contest: other}}}", "").unwrap();
+    let names = ["Alpha", "B", "C"].map(str::to_owned);
+    let edited = own.rename("C", "band", &names).unwrap();
+    let edited = edited.remove_choice("band", "B").unwrap();
+
+    let band = &edited.copy("again", "C").unwrap().fields[0];
+    assert_eq!(band.find_choice("A"), Some("Alpha"));
+    assert!(band.is_removed("B"));
 }
 
 #[test]

@@ -151,6 +151,13 @@ fn read_combination(
         .iter()
         .filter_map(|(name, at)| read_part(reader, name, at, contest))
         .collect();
+    if combination.parts.iter().map(|part| part.weight).max() == Some(0) {
+        reader.report_problem(
+            at,
+            "contradiction",
+            "expected a part with a `weight` above 0",
+        );
+    }
 
     for at in &then.and_then(|then| reader.list(then)).unwrap_or_default() {
         let Some(name) = reader.text(at) else {

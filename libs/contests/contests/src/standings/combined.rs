@@ -46,6 +46,8 @@ pub(super) struct CombinedTally {
     inputs: Vec<(ContestRevision, Counters)>,
     /// The number of each row, by the text that all spellings and earlier names of its key share.
     slots: TextMap<usize>,
+    /// For each slot, its position in the order of the ids, which equal rows have.
+    by_id: Vec<usize>,
     /// The listed values, which have the first slots.
     choices: Vec<String>,
     parts: Vec<FollowedPart>,
@@ -62,8 +64,6 @@ struct Estimate {
     /// The total, with the sign that makes the lowest one win. Infinite if the row has none.
     cost: f64,
     slot: usize,
-    /// Position in the order of the ids, which equal rows have.
-    by_id: usize,
 }
 
 fn divide(numerator: i64, denominator: i64) -> BigRational {
@@ -143,6 +143,13 @@ impl CombinedTally {
         for (followed, part) in self.parts.iter_mut().zip(&source.parts) {
             followed.fill_cells(part, self.slots.len());
         }
+
+        if self.by_id.len() < self.slots.len() {
+            self.by_id.resize(self.slots.len(), 0);
+            for (position, (_, slot)) in self.slots.iter_from(0).enumerate() {
+                self.by_id[*slot] = position;
+            }
+        }
     }
 
     /// Where the lowest total wins, a row needs all parts, because a missing one would improve it.
@@ -155,7 +162,7 @@ impl CombinedTally {
         self.estimates.clear();
         self.margin = 0.0;
 
-        for (by_id, (_, &slot)) in self.slots.iter_from(0).enumerate() {
+        for slot in 0..self.slots.len() {
             let has_left = self
                 .parts
                 .iter()
@@ -180,7 +187,7 @@ impl CombinedTally {
             } else {
                 f64::INFINITY
             };
-            self.estimates.push(Estimate { cost, slot, by_id });
+            self.estimates.push(Estimate { cost, slot });
             self.margin = self.margin.max(MAX_ERROR * size);
         }
         self.estimates
@@ -316,7 +323,7 @@ impl CombinedTally {
         better: usize,
     ) -> Vec<(usize, Option<u64>)> {
         if rows[0].cost.is_infinite() {
-            rows.sort_unstable_by_key(|row| row.by_id);
+            rows.sort_unstable_by_key(|row| self.by_id[row.slot]);
             return rows.iter().map(|row| (row.slot, None)).collect();
         }
 
@@ -342,7 +349,7 @@ impl CombinedTally {
             rows.sort_unstable_by(|one, other| {
                 then(one.slot)
                     .cmp(then(other.slot))
-                    .then(one.by_id.cmp(&other.by_id))
+                    .then(self.by_id[one.slot].cmp(&self.by_id[other.slot]))
             });
 
             for tied in rows.chunk_by(|one, other| then(one.slot).eq(then(other.slot))) {

@@ -1,6 +1,6 @@
 //! Follows the rows of one part of a combined tally, and says what each of them yields.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use num_rational::BigRational;
 use num_traits::{ToPrimitive as _, Zero as _};
@@ -161,7 +161,7 @@ impl FollowedPart {
             PartYield::Points(_) => weight,
             PartYield::Value => weight / divide(decimal::scale(part.count_decimals()), 1),
             PartYield::Share => {
-                let mut by_denominator = HashMap::<i64, i128>::new();
+                let mut by_denominator = BTreeMap::<i64, i128>::new();
                 for (numerator, denominator) in self.cells.iter().filter_map(|cell| cell.earned) {
                     *by_denominator.entry(denominator).or_default() += i128::from(numerator);
                 }

@@ -11,7 +11,7 @@ use crate::standings::{RankingRow, RowValue};
 /// A tally.
 pub struct Rule {
     pub name: &'static str,
-    by: &'static [&'static str],
+    pub by: &'static [&'static str],
     /// `count`, `sum`, `average`, `trimmed`, `best`, `points`, `runoff` or `combine`.
     measure: &'static str,
     is_ascending: bool,

@@ -25,6 +25,7 @@ type row struct {
 	Value any
 	Text  any
 	Then  []struct{ Value any }
+	Parts []struct{ Value any }
 }
 
 // compareWithStandings fails unless each row has the expected values. If the path has the parameter `tally`, these are
@@ -57,12 +58,12 @@ func compareWithStandings(rows [][]any, path string, response []byte) error {
 				shown = one.Text
 			}
 			cells := append(one.Key, shown)
-			for _, later := range one.Then {
+			for _, later := range slices.Concat(one.Then, one.Parts) {
 				cells = append(cells, later.Value)
 			}
 			expected = append(expected, cells)
 		}
-		isEmpty = len(expected) == 0
+		isEmpty = len(actual.Tallies[tally].Rows) == 0
 	}
 	if isEmpty != *withoutBallots {
 		return fmt.Errorf("-empty is %t, but GET %s returns %s", *withoutBallots, path, response)

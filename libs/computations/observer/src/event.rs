@@ -131,15 +131,14 @@ pub struct FolderEntry {
 impl FolderEntry {
     /// Returns the entries of a folder, as far as it can be read.
     pub fn list(folder: &Path) -> Vec<Self> {
-        let describe = |entry: fs::DirEntry| Self {
-            name: entry.file_name().into_encoded_bytes(),
-            is_file: entry.file_type().is_ok_and(|kind| kind.is_file()),
-        };
         fs::read_dir(folder)
             .into_iter()
             .flatten()
             .flatten()
-            .map(describe)
+            .map(|entry| Self {
+                name: entry.file_name().into_encoded_bytes(),
+                is_file: entry.file_type().is_ok_and(|kind| kind.is_file()),
+            })
             .collect()
     }
 }

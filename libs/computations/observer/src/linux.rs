@@ -156,14 +156,11 @@ impl Tracer {
         tracer.keeps_privileges = is_privileged || has_field("NoNewPrivs:", "1");
         write_number(&tracer.tracer.socket, tracer.keeps_privileges.into())
             .map_err(refused("its helper"))?;
-        match tracer
-            .take_trace()
-            .files
-            .iter()
-            .any(|used| used.path == *PROBE_PATH)
-        {
-            true => Ok(tracer),
-            false => Err("a sandbox hides the calls of processes".to_owned()),
+        let trace = tracer.take_trace();
+        if trace.files.iter().any(|used| used.path == *PROBE_PATH) {
+            Ok(tracer)
+        } else {
+            Err("a sandbox hides the calls of processes".to_owned())
         }
     }
 

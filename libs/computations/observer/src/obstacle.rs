@@ -49,11 +49,8 @@ pub fn find_obstacle(program: &Path, keeps_privileges: bool) -> Option<String> {
 
 /// Returns why some of a program's work would not be seen.
 pub fn find_blind_spot(program: &Path) -> Option<String> {
-    let name = program
-        .file_name()
-        .filter(|_| is_daemon_client(program))?
-        .to_string_lossy();
-    Some(format!("it runs `{name}`, {WORKS_ELSEWHERE}"))
+    let name = program.file_name()?.to_string_lossy();
+    is_daemon_client(program).then(|| format!("it runs `{name}`, {WORKS_ELSEWHERE}"))
 }
 
 pub(crate) fn is_daemon_client(program: &Path) -> bool {
@@ -71,9 +68,11 @@ pub(crate) fn gains_privileges(program: &Path, about: &Metadata) -> bool {
     let changes_user = about.mode() & 0o4000 != 0 && about.uid() != user;
     let changes_group =
         about.mode() & 0o2010 == 0o2010 && about.gid() != rustix::process::getegid().as_raw();
-    let has_capabilities =
-        || user != 0 && rustix::fs::getxattr(program, "security.capability", &mut [0; 32]).is_ok();
-    about.is_file() && (changes_user || changes_group || has_capabilities())
+    about.is_file() && (changes_user || changes_group || (user != 0 && has_capabilities(program)))
+}
+
+fn has_capabilities(program: &Path) -> bool {
+    rustix::fs::getxattr(program, "security.capability", &mut [0; 32]).is_ok()
 }
 
 /// Searches the names of the dynamic symbols of a 64-bit program (elf(5)).

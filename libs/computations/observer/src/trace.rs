@@ -175,14 +175,13 @@ impl Trace {
                 .map(|used| used.order + 1)
                 .max()
                 .unwrap_or_default();
-            let shift = |used: FileUse| FileUse {
-                order: used.order + offset,
-                closed: used.closed.map(|(order, state)| (order + offset, state)),
-                ..used
-            };
             self.files
                 .drain(..)
-                .chain(later.files.into_iter().map(shift))
+                .chain(later.files.into_iter().map(|used| FileUse {
+                    order: used.order + offset,
+                    closed: used.closed.map(|(order, state)| (order + offset, state)),
+                    ..used
+                }))
                 .for_each(|used| builder.add_use(used));
             self.files = builder.trace.files;
         }
@@ -295,20 +294,21 @@ impl TraceBuilder {
     /// Gives the files that were written into a folder their new paths, too.
     fn move_folder(&mut self, from: &Path, to: &Path) {
         let written = self.trace.files.iter().filter(|used| used.writer.is_some());
-        let relocate = |used: &FileUse| {
-            let below = used
-                .path
-                .strip_prefix(from)
-                .ok()
-                .filter(|below| !below.is_empty())?;
-            Some(FileUse {
-                path: to.join(below),
-                before: None,
-                reads_earlier: false,
-                ..used.clone()
+        let moved: Vec<FileUse> = written
+            .filter_map(|used| {
+                let below = used
+                    .path
+                    .strip_prefix(from)
+                    .ok()
+                    .filter(|below| !below.is_empty())?;
+                Some(FileUse {
+                    path: to.join(below),
+                    before: None,
+                    reads_earlier: false,
+                    ..used.clone()
+                })
             })
-        };
-        let moved: Vec<FileUse> = written.filter_map(relocate).collect();
+            .collect();
         moved.into_iter().for_each(|used| self.add_use(used));
     }
 
@@ -323,18 +323,18 @@ impl TraceBuilder {
         self.trace.has_pipes = !self.pipe_readers.is_disjoint(&self.pipe_writers);
         let is_read =
             |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_readers.contains(&pipe));
-        let is_written =
-            |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_writers.contains(&pipe));
-        // The shell sees the exit code of the last program, and a script may expect errors of its own commands.
-        let is_in_pipe = |(pipes, failure): &(ProcessPipes, PipeFailure)| {
-            is_read(pipes.output)
-                || (failure.signal.is_some()
-                    && (is_read(pipes.shell_output) || is_written(pipes.input)))
-        };
         self.trace.pipe_failures = self
             .failures
             .into_iter()
-            .filter(is_in_pipe)
+            // The shell sees the exit code of the last program, and a script may expect errors of its own commands.
+            .filter(|(pipes, failure)| {
+                let has_written_input = pipes
+                    .input
+                    .is_some_and(|pipe| self.pipe_writers.contains(&pipe));
+                is_read(pipes.output)
+                    || (failure.signal.is_some()
+                        && (is_read(pipes.shell_output) || has_written_input))
+            })
             .map(|(_, failure)| failure)
             .collect();
         self.trace

@@ -83,12 +83,11 @@ fn build_program(calls: impl Iterator<Item = &'static CallRule>) -> Vec<sock_fil
 /// Returns the instructions of the filter that stops at writes to standard error, as they are in memory.
 #[cfg(target_arch = "x86_64")]
 pub(super) fn encode_error_filter() -> Vec<u8> {
-    let encode = |sock_filter { code, jt, jf, k }| {
-        [&code.to_ne_bytes()[..], &[jt, jf], &k.to_ne_bytes()].concat()
-    };
     build_program(super::calls::PRINTING_CALLS.iter())
         .into_iter()
-        .flat_map(encode)
+        .flat_map(|sock_filter { code, jt, jf, k }| {
+            [&code.to_ne_bytes()[..], &[jt, jf], &k.to_ne_bytes()].concat()
+        })
         .collect()
 }
 

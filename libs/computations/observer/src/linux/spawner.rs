@@ -117,15 +117,16 @@ fn list_candidates(request: &SpawnRequest<'_>) -> Vec<Vec<u8>> {
         .iter()
         .find(|(name, _)| name == b"PATH")
         .map_or(DEFAULT_PATH, |(_, value)| value);
-    let join = |folder: &[u8]| {
-        [
-            if folder.is_empty() { b"." } else { folder },
-            b"/",
-            request.program,
-        ]
-        .concat()
-    };
-    path.split(|byte| *byte == b':').map(join).collect()
+    path.split(|byte| *byte == b':')
+        .map(|folder| {
+            [
+                if folder.is_empty() { b"." } else { folder },
+                b"/",
+                request.program,
+            ]
+            .concat()
+        })
+        .collect()
 }
 
 fn read_errno() -> c_int {

@@ -138,7 +138,7 @@ impl TracerState {
             .insert(child, if is_thread { leader } else { child });
         if parent == self.spawner {
             self.begin_command(child);
-        } else if let Some(own) = self.processes.get(&leader).filter(|_| !is_thread) {
+        } else if !is_thread && let Some(own) = self.processes.get(&leader) {
             let process = Process {
                 program: own.program.clone(),
                 programs: own.programs,
@@ -194,25 +194,12 @@ impl TracerState {
 
     /// Continues the new threads whose parent was killed before it could report them.
     fn release_orphans(&mut self) {
-        let has_parent = |child: &Tracee| {
-            let status =
-                std::fs::read_to_string(format!("/proc/{}/status", child.0)).unwrap_or_default();
-            let read = |name| {
-                status
-                    .lines()
-                    .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
-                    .map(Tracee)
-            };
-            let is_known = |id: Option<Tracee>| id.is_some_and(|id| self.threads.contains_key(&id));
-            // The first process of a command is a child of the caller.
-            let spawner = read("NSpgid:").filter(|group| *group == self.spawner);
-            [read("Tgid:"), read("PPid:"), spawner]
-                .into_iter()
-                .any(is_known)
-        };
         let orphans: Vec<Tracee> = self
             .unannounced
-            .extract_if(|child| !has_parent(child))
+            .extract_if(|child| {
+                let mut parents = read_parents(*child, self.spawner).into_iter().flatten();
+                !parents.any(|id| self.threads.contains_key(&id))
+            })
             .collect();
         for child in orphans {
             self.threads.insert(child, child);
@@ -317,4 +304,18 @@ impl TracerState {
         }
         false
     }
+}
+
+/// Reads the processes that may have started `child`.
+fn read_parents(child: Tracee, spawner: Tracee) -> [Option<Tracee>; 3] {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", child.0)).unwrap_or_default();
+    let read = |name| {
+        status
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+            .map(Tracee)
+    };
+    // The first process of a command is a child of the caller.
+    let spawner = read("NSpgid:").filter(|group| *group == spawner);
+    [read("Tgid:"), read("PPid:"), spawner]
 }

@@ -154,19 +154,18 @@ impl CoreSharing {
 #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
 fn start_timer(bound: BoundThreads) -> Option<mpsc::Sender<()>> {
     let (sender, requests) = mpsc::channel();
-    let serve = move || {
-        while requests.recv().is_ok() {
-            std::thread::sleep(SHARING_TIME);
-            // Under the lock, so that no later sharing loses its request.
-            let mut threads = bound.lock();
-            requests.try_iter().for_each(drop);
-            threads
-                .drain(..)
-                .for_each(|(thread, binding)| binding.undo(thread));
-        }
-    };
     std::thread::Builder::new()
-        .spawn(serve)
+        .spawn(move || {
+            while requests.recv().is_ok() {
+                std::thread::sleep(SHARING_TIME);
+                // Under the lock, so that no later sharing loses its request.
+                let mut threads = bound.lock();
+                requests.try_iter().for_each(drop);
+                threads
+                    .drain(..)
+                    .for_each(|(thread, binding)| binding.undo(thread));
+            }
+        })
         .ok()
         .map(|_| sender)
 }

@@ -394,20 +394,15 @@ impl StoppedCall<'_> {
     }
 
     fn note_listing(&mut self, real: NamedPath) {
-        let is_same = |named: &NamedPath| {
-            let identify = |path: &NamedPath| {
-                fs::metadata(path.as_path())
-                    .ok()
-                    .map(|about| FileStat::from(&about).inode)
-            };
-            named.absolute == real.absolute || identify(named) == identify(&real)
+        let identify = |path: &NamedPath| {
+            fs::metadata(path.as_path())
+                .ok()
+                .map(|about| FileStat::from(&about).inode)
         };
-        let folder = match self
-            .process
-            .opened_folder
-            .as_mut()
-            .filter(|(named, _)| is_same(named))
-        {
+        let opened = self.process.opened_folder.as_mut().filter(|(named, _)| {
+            named.absolute == real.absolute || identify(named) == identify(&real)
+        });
+        let folder = match opened {
             // One listing takes several calls.
             Some((_, true)) => return,
             Some((named, is_listed)) => {

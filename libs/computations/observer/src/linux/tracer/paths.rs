@@ -177,14 +177,14 @@ impl OwnLinks {
                 .filter(|rest| matches!(rest, [] | [b'/', ..]))?;
             Some([&to.absolute, rest].concat())
         };
-        let moved: Vec<Vec<u8>> = match is_folder {
-            true => self.0.iter().filter_map(relocate).collect(),
-            false => self
-                .0
+        let moved: Vec<Vec<u8>> = if is_folder {
+            self.0.iter().filter_map(relocate).collect()
+        } else {
+            self.0
                 .get(&from.absolute)
                 .and_then(relocate)
                 .into_iter()
-                .collect(),
+                .collect()
         };
         self.0.extend(moved);
     }
@@ -194,19 +194,13 @@ impl OwnLinks {
         for _ in 0..if self.0.is_empty() { 0 } else { MAX_LINKS } {
             let text = &path.absolute;
             let ends = memchr::memchr_iter(b'/', text).chain(follows.then_some(text.len()));
-            let read = |end: usize| {
-                Some((
-                    end,
-                    fs::read_link(to_path(&text[..end]))
-                        .ok()?
-                        .into_os_string()
-                        .into_vec(),
-                ))
-            };
-            let Some((end, target)) = ends
+            let link = ends
                 .filter(|end| self.0.contains(&text[..*end]))
-                .find_map(read)
-            else {
+                .find_map(|end| {
+                    let target = fs::read_link(to_path(&text[..end])).ok()?;
+                    Some((end, target.into_os_string().into_vec()))
+                });
+            let Some((end, target)) = link else {
                 break;
             };
             let folder = if target.starts_with(b"/") {

@@ -51,17 +51,10 @@ pub(super) fn identify_pipe(tracee: Tracee, file: i32) -> Option<u64> {
 impl PipeState {
     /// Returns the state of a new child of `parent`.
     pub fn inherit(&self, parent: Tracee) -> Self {
-        let is_shell = |_: &u64| {
-            let program = fs::read_link(format!("/proc/{}/exe", parent.0)).unwrap_or_default();
-            program
-                .file_name()
-                .is_some_and(|name| SHELLS.iter().any(|shell| name == *shell))
-        };
-        let shell_output = self
-            .pipes
-            .output
-            .or(self.pipes.shell_output)
-            .filter(is_shell);
+        let mut shell_output = self.pipes.output.or(self.pipes.shell_output);
+        if shell_output.is_some() && !is_shell(parent) {
+            shell_output = None;
+        }
         let inherited = [
             self.pipes.input.or(self.inherited[0]),
             self.pipes.output.or(self.inherited[1]),
@@ -121,22 +114,18 @@ impl PipeState {
         const VECTOR_BYTES: u64 = 16;
         const MAX_VECTORS: u64 = 8;
         // Whoever redirects to `/dev/null` expects errors.
-        let is_discarded = || {
-            fs::read_link(format!("/proc/{}/fd/2", tracee.0)).is_ok_and(|file| file == *"/dev/null")
-        };
-        if !self.is_in_pipe() || (self.message.is_none() && is_discarded()) {
+        if !self.is_in_pipe() || (self.message.is_none() && discards_errors(tracee)) {
             return;
         }
-        let read_vector = |number: u64| {
-            let at = address.wrapping_add(number * VECTOR_BYTES);
-            tracee
-                .read_number(at)
-                .ok()
-                .zip(tracee.read_number(at.wrapping_add(8)).ok())
-        };
         let parts = if is_vector {
             (0..count.min(MAX_VECTORS))
-                .filter_map(read_vector)
+                .filter_map(|number| {
+                    let at = address.wrapping_add(number * VECTOR_BYTES);
+                    tracee
+                        .read_number(at)
+                        .ok()
+                        .zip(tracee.read_number(at.wrapping_add(8)).ok())
+                })
                 .collect()
         } else {
             vec![(address, count)]
@@ -181,18 +170,19 @@ impl PipeState {
         } else {
             0
         };
-        let is_unexpected = |signal: &i32| {
-            *signal != libc::SIGPIPE && self.expected_signals & 1 << (signal & 63) == 0
-        };
         let own_signal = libc::WIFSIGNALED(status)
             .then(|| libc::WTERMSIG(status))
-            .filter(is_unexpected);
+            .filter(|signal| {
+                *signal != libc::SIGPIPE && self.expected_signals & 1 << (signal & 63) == 0
+            });
         let signal = own_signal.or(self.child_signal.filter(|signal| code == 128 + signal));
-        let message = self
-            .message
-            .or((self.printing == Printing::Hidden).then(Vec::new));
-        let message =
-            message.filter(|_| code != 0 && !self.has_lost_reader && code != 128 + libc::SIGPIPE);
+        let has_failed = code != 0 && !self.has_lost_reader && code != 128 + libc::SIGPIPE;
+        let message = if has_failed {
+            self.message
+                .or((self.printing == Printing::Hidden).then(Vec::new))
+        } else {
+            None
+        };
         let ProcessPipes {
             input,
             output,
@@ -213,6 +203,17 @@ impl PipeState {
             parent.message = message.or(parent.message.take());
         }
     }
+}
+
+fn is_shell(tracee: Tracee) -> bool {
+    let program = fs::read_link(format!("/proc/{}/exe", tracee.0)).unwrap_or_default();
+    program
+        .file_name()
+        .is_some_and(|name| SHELLS.iter().any(|shell| name == *shell))
+}
+
+fn discards_errors(tracee: Tracee) -> bool {
+    fs::read_link(format!("/proc/{}/fd/2", tracee.0)).is_ok_and(|file| file == *"/dev/null")
 }
 
 /// The processes that get a signal.

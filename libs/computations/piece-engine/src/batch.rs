@@ -49,17 +49,15 @@ impl Batcher {
         if self.size == 1 {
             return Some(vec![listed]);
         }
-        let (bytes, limit) = match self.is_call {
-            true => (
-                listed.piece.0.iter().map(|value| value.0.len()).sum(),
-                MAX_CALL_BYTES,
-            ),
-            false => (
-                self.commands
-                    .shared()
-                    .map_or(0, |template| template.measure_arguments(&listed)),
-                MAX_ARGUMENT_BYTES,
-            ),
+        let (bytes, limit) = if self.is_call {
+            let bytes = listed.piece.0.iter().map(|value| value.0.len()).sum();
+            (bytes, MAX_CALL_BYTES)
+        } else {
+            let bytes = self
+                .commands
+                .shared()
+                .map_or(0, |template| template.measure_arguments(&listed));
+            (bytes, MAX_ARGUMENT_BYTES)
         };
         let follows = self
             .pieces

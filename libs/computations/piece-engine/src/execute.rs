@@ -363,13 +363,14 @@ impl Executor {
         };
         let input = child.stdin.take().zip(job.input);
         let mut counter = job.list_limit.map(ListCounter::new);
-        let mut append = |bytes: &[u8]| {
-            counter
-                .iter_mut()
-                .try_for_each(|counter| counter.add(bytes))
-                .and_then(|()| bundle.append(bytes))
+        let watch = || {
+            Watched::new(child, self, job.live).finish(job.attempts, &mut |bytes: &[u8]| {
+                counter
+                    .iter_mut()
+                    .try_for_each(|counter| counter.add(bytes))
+                    .and_then(|()| bundle.append(bytes))
+            })
         };
-        let watch = || Watched::new(child, self, job.live).finish(job.attempts, &mut append);
         let Some((mut pipe, write_input)) = input else {
             return watch();
         };
@@ -467,7 +468,8 @@ impl Executor {
             bytes: stdout_bytes,
             ..begin
         };
-        if let Some(out) = out.filter(|_| record.is_success())
+        if let Some(out) = out
+            && record.is_success()
             && let Err(reason) = bundle.append_folder(out, &mut record)?
         {
             record.ending = Ending::Other(reason);
@@ -524,8 +526,11 @@ pub fn share_threads(
     let is_chosen = THREAD_VARIABLES
         .iter()
         .any(|name| is_set(name) || std::env::var_os(name).is_some());
-    let names = THREAD_VARIABLES.iter().filter(|_| !is_chosen);
-    names
+    if is_chosen {
+        return vec![];
+    }
+    THREAD_VARIABLES
+        .iter()
         .map(|name| (name.into(), Some(threads.max(1).to_string().into())))
         .collect()
 }

@@ -57,12 +57,11 @@ pub(crate) struct SharedFiles {
 impl SharedFiles {
     /// Returns the scripts in the signature, and the programs that the command names by their paths.
     pub fn list_code(&self) -> impl Iterator<Item = (RawText, Fingerprint)> {
-        let is_path = |name: &str| {
-            !name.starts_with(INPUT_PREFIX) && !name.as_bytes().starts_with(PROGRAM_PREFIX)
-        };
         self.states
             .iter()
-            .filter(move |(name, _)| is_path(name))
+            .filter(|(name, _)| {
+                !name.starts_with(INPUT_PREFIX) && !name.as_bytes().starts_with(PROGRAM_PREFIX)
+            })
             .map(|(name, state)| (name.as_str().into(), *state))
     }
 }
@@ -153,20 +152,19 @@ impl<'f> Follower<'f> {
     }
 
     fn list_shared_code(&self, history: &History) -> Vec<CodeFile> {
-        // A command may build its own program.
-        let is_built = |file: &CodeFile| {
-            let is_output = |name: &&Name| {
-                name.kind != NameKind::Data(Usage::Read) || history.is_written(name.word)
-            };
-            self.list_shared_data()
-                .filter(is_output)
-                .any(|name| name.fill_path(&[]) == file.path)
-        };
         let shared = self.names.known.iter().filter(|name| name.is_shared());
         let mut files: Vec<CodeFile> = shared
             .flat_map(|name| self.finder.find(name, &[]).to_vec())
             .collect();
-        files.retain(|file| !is_built(file));
+        // A command may build its own program.
+        files.retain(|file| {
+            !self
+                .list_shared_data()
+                .filter(|name| {
+                    name.kind != NameKind::Data(Usage::Read) || history.is_written(name.word)
+                })
+                .any(|name| name.fill_path(&[]) == file.path)
+        });
         files.sort_by(|a, b| a.name.cmp(&b.name));
         files.dedup_by(|a, b| a.name == b.name);
         files
@@ -234,13 +232,12 @@ impl<'f> Follower<'f> {
 
     /// Returns the code in the signature that has changed since the start.
     pub fn find_changed_code(&self) -> Option<&RawText> {
-        let has_changed = |(file, state): &&(CodeFile, Option<Fingerprint>)| {
-            fingerprint::read_path(&file.path, *state).map(Fingerprint::identify)
-                != state.map(Fingerprint::identify)
-        };
         self.code
             .iter()
-            .find(has_changed)
+            .find(|(file, state)| {
+                fingerprint::read_path(&file.path, *state).map(Fingerprint::identify)
+                    != state.map(Fingerprint::identify)
+            })
             .map(|(file, _)| &file.name)
     }
 
@@ -296,18 +293,19 @@ impl<'f> Follower<'f> {
 
     /// Returns the texts in an item of `marea.Pool` or `marea.map`, unless its cell `path` stands for its files.
     fn list_item_texts(&self, piece: &Piece) -> Vec<RawText> {
-        let is_map = || {
-            self.description
-                .options
-                .set
-                .iter()
-                .any(|(name, _)| name == "MAREA_CALL_JSON")
-        };
         match &piece.0[..] {
-            [item, path] if path.0.is_empty() && is_map() => pieces::list_texts(item),
+            [item, path] if path.0.is_empty() && self.is_json_call() => pieces::list_texts(item),
             [item, ..] if piece.is_pool_item() => pieces::list_texts(item),
             _ => vec![],
         }
+    }
+
+    fn is_json_call(&self) -> bool {
+        self.description
+            .options
+            .set
+            .iter()
+            .any(|(name, _)| name == "MAREA_CALL_JSON")
     }
 
     /// Returns the paths and the code that the command of `--join` names.
@@ -350,27 +348,29 @@ impl<'f> Follower<'f> {
     ) -> Vec<SeenPath> {
         sights.sort_by(|a, b| a.rank().cmp(&b.rank()));
         sights.dedup_by(|later, first| later.seen.path == first.seen.path);
-        let read = |sight: Sight| match self.versions.get(&sight.seen.path) {
-            // `--join` reads the outputs in such a folder, too.
-            Some(version) if piece != PieceId::JOIN && !sight.seen.path.as_path().is_file() => {
-                let state = (*version != 0).then(|| Fingerprint {
-                    content: *version,
-                    ..Fingerprint::default()
-                });
-                SeenPath {
-                    usage: Usage::SharedFolder,
-                    is_shared: true,
-                    state,
-                    ..sight.seen
+        sights
+            .into_iter()
+            .map(|sight| match self.versions.get(&sight.seen.path) {
+                // `--join` reads the outputs in such a folder, too.
+                Some(version) if piece != PieceId::JOIN && !sight.seen.path.as_path().is_file() => {
+                    let state = (*version != 0).then(|| Fingerprint {
+                        content: *version,
+                        ..Fingerprint::default()
+                    });
+                    SeenPath {
+                        usage: Usage::SharedFolder,
+                        is_shared: true,
+                        state,
+                        ..sight.seen
+                    }
                 }
-            }
-            _ if is_log(&sight.seen) => sight.seen,
-            _ => {
-                let known = find_seen(earlier, &sight.seen.path).and_then(|seen| seen.state);
-                self.reader.read(sight, piece, known)
-            }
-        };
-        sights.into_iter().map(read).collect()
+                _ if is_log(&sight.seen) => sight.seen,
+                _ => {
+                    let known = find_seen(earlier, &sight.seen.path).and_then(|seen| seen.state);
+                    self.reader.read(sight, piece, known)
+                }
+            })
+            .collect()
     }
 
     /// Returns the stamp that a record of format 1 has if the input of its piece is unchanged.

@@ -40,9 +40,8 @@ pub fn run_join(
             }));
         }
     }
-    let input = |pipe: &mut dyn Write| write_output(data, pipe);
     let job = Job {
-        input: Some(&input),
+        input: Some(&|pipe: &mut dyn Write| write_output(data, pipe)),
         ..Job::once(
             template,
             Folders {

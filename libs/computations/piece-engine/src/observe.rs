@@ -242,12 +242,13 @@ impl ObservedFiles {
             }
         }
         for paths in groups.into_values() {
-            match paths.len() < MIN_SET_PATHS {
-                true => observation.paths.extend(paths),
-                false => observation.sets.push(self.sets.lock().add(PathSet {
+            if paths.len() < MIN_SET_PATHS {
+                observation.paths.extend(paths);
+            } else {
+                observation.sets.push(self.sets.lock().add(PathSet {
                     parent: None,
                     paths,
-                })),
+                }));
             }
         }
         observation

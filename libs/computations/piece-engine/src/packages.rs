@@ -120,9 +120,12 @@ impl PythonEnvironment {
             format!("venv --no-project --relocatable --no-python-downloads{visible} --python");
         let folder = self.locate();
         let helper = write("image_packages.py", IMAGE_HELPER)?;
-        let run_helper = |step: &str| match self.is_in_image {
-            true => call.run_program(&[python.as_ref(), &helper, step.as_ref(), &folder]),
-            false => Ok(Some(String::new())),
+        let run_helper = |step: &str| {
+            if self.is_in_image {
+                call.run_program(&[python.as_ref(), &helper, step.as_ref(), &folder])
+            } else {
+                Ok(Some(String::new()))
+            }
         };
         let files = [
             ("-r", write("requirements.txt", requirements)?),
@@ -254,20 +257,21 @@ impl UvCall<'_> {
     }
 
     fn list_variables(&self) -> Vec<(String, OsString)> {
-        let names_index = |line: &str| {
+        let names_index = self.requirements.lines().any(|line| {
             ["-i", "--index-url"]
                 .iter()
                 .any(|option| line.trim_start().starts_with(option))
-        };
-        let is_chosen = self.requirements.lines().any(names_index)
+        });
+        let is_chosen = names_index
             || INDEX_VARIABLES
                 .iter()
                 .any(|name| self.executor.read_variable(name).is_some());
-        let index = self.environment.default_index.iter().filter(|_| !is_chosen);
-        let index = index.map(|index| (INDEX_VARIABLES[0].to_owned(), index.into()));
+        let mut variables = vec![];
+        if !is_chosen && let Some(index) = &self.environment.default_index {
+            variables.push((INDEX_VARIABLES[0].to_owned(), index.into()));
+        }
         // The commands' variable names the environment that does not exist yet.
-        index
-            .chain([("VIRTUAL_ENV".to_owned(), OsString::new())])
-            .collect()
+        variables.push(("VIRTUAL_ENV".to_owned(), OsString::new()));
+        variables
     }
 }

@@ -96,11 +96,14 @@ impl Tracker {
             .div_ceil(MAX_CELLS)
             .max(1);
         if factor > 1 {
-            let add = |sum: (u32, u32), cell: &(u32, u32)| (sum.0 + cell.0, sum.1 + cell.1);
             self.cells = self
                 .cells
                 .chunks(factor as usize)
-                .map(|cells| cells.iter().fold((0, 0), add))
+                .map(|cells| {
+                    cells
+                        .iter()
+                        .fold((0, 0), |sum, cell| (sum.0 + cell.0, sum.1 + cell.1))
+                })
                 .collect();
             self.pieces_per_cell *= factor;
         }
@@ -165,10 +168,12 @@ impl Tracker {
         } else {
             None
         };
-        output.pieces += u32::from(index.is_some());
+        if index.is_some() {
+            output.pieces += 1;
+        }
         output.has_join |= index.is_none();
         let is_first = output.line.is_empty() || index.is_some_and(|index| index < output.index);
-        if let Some(line) = record.last_lines.last().filter(|_| is_first) {
+        if is_first && let Some(line) = record.last_lines.last() {
             output.index = index.unwrap_or_default();
             output.label = label();
             output.line.clone_from(line);
@@ -451,13 +456,11 @@ impl Tracker {
         let mut conflicts = vec![];
         let mut count = 0;
         visit_files(data, &mut |file| {
-            count += u64::from(file.conflict.is_some());
-            if let Some(conflict) = file
-                .conflict
-                .as_ref()
-                .filter(|_| conflicts.len() < MAX_REPORTED_FAILURES)
-            {
-                conflicts.push(format!("{conflict}; the second is kept as {}", file.path));
+            if let Some(conflict) = &file.conflict {
+                count += 1;
+                if conflicts.len() < MAX_REPORTED_FAILURES {
+                    conflicts.push(format!("{conflict}; the second is kept as {}", file.path));
+                }
             }
             files.extend((files.len() < MAX_REPORTED_FILES).then(|| file.describe()));
             Ok(())
@@ -477,13 +480,17 @@ impl Tracker {
         self.update_rate(seconds);
         let size = self.pieces_per_cell;
         let total = self.status.total;
-        let draw = |(at, cell): (usize, &(u32, u32))| match *cell {
-            (_, 1..) => '!',
-            (0, _) => '.',
-            (done, _) if done < size.min(total - at as u32 * size) => '+',
-            _ => '#',
-        };
-        self.status.map = self.cells.iter().enumerate().map(draw).collect();
+        self.status.map = self
+            .cells
+            .iter()
+            .enumerate()
+            .map(|(at, cell)| match *cell {
+                (_, 1..) => '!',
+                (0, _) => '.',
+                (done, _) if done < size.min(total - at as u32 * size) => '+',
+                _ => '#',
+            })
+            .collect();
         let samples = &mut self.status.workers;
         if samples.len() == MAX_WORKER_SAMPLES {
             *samples = samples.iter().copied().step_by(2).collect();

@@ -144,16 +144,18 @@ impl PieceWorker {
         context: WorkContext<'_>,
         next: Option<&ListedPiece>,
     ) -> Result<Option<String>> {
-        let Some(resident) = self
-            .resident
-            .as_mut()
-            .filter(|_| matches!(context.run.work, Work::Persistent(_)))
-        else {
+        if !matches!(context.run.work, Work::Persistent(_)) {
+            return Ok(None);
+        }
+        let Some(resident) = &mut self.resident else {
             return Ok(None);
         };
         // With a rate or a download, the rest of the line could follow much later.
-        let next = next.filter(|_| context.pacer.is_none() && context.objects.is_none());
-        let first_byte = next.and_then(|next| self.requests.find_first_byte(next));
+        let first_byte = if context.pacer.is_none() && context.objects.is_none() {
+            next.and_then(|next| self.requests.find_first_byte(next))
+        } else {
+            None
+        };
         let fault = resident.check_silence(describe_job(context, &self.live), first_byte);
         let remark = resident.remark.take();
         self.mask_findings(context, fault, remark)
@@ -230,10 +232,10 @@ impl PieceWorker {
                 continue;
             }
             // A shell may report success although a program in its pipe was killed. A resident process has answered.
-            let limit = context
-                .memory_limit
-                .filter(|_| !(record.is_success() && context.run.work.is_resident()));
-            if let Some(reason) = limit.and_then(MemoryLimit::take_excess) {
+            let has_answered = record.is_success() && context.run.work.is_resident();
+            if !has_answered
+                && let Some(reason) = context.memory_limit.and_then(MemoryLimit::take_excess)
+            {
                 record.revoke(String::new());
                 break Record {
                     ending: Ending::OutOfMemory(reason),
@@ -351,8 +353,10 @@ impl PieceWorker {
                 .iter()
                 .filter_map(|listed| Some((listed, listed.input.as_ref()?, context.inputs?)))
         };
-        for (listed, input, data) in inputs().filter(|_| template.uses_inputs()) {
-            input.save_files(data, &self.folders.describe().locate_inputs(listed))?;
+        if template.uses_inputs() {
+            for (listed, input, data) in inputs() {
+                input.save_files(data, &self.folders.describe().locate_inputs(listed))?;
+            }
         }
         let write_input = |pipe: &mut dyn Write| {
             let mut joiner = OutputJoiner::default();
@@ -406,18 +410,17 @@ fn share_record(record: Record, pieces: &[ListedPiece]) -> Vec<Record> {
         ..Record::default()
     };
     let records = [record].into_iter().chain(std::iter::repeat(follower));
-    let complete = |(position, (listed, record)): (u32, (&ListedPiece, Record))| Record {
-        id: listed.id,
-        input_version: listed.input.as_ref().map_or(0, PieceInput::version),
-        batch: key.map(|key| BatchPlace {
-            key,
-            size,
-            position,
-        }),
-        ..record
-    };
     (0..)
         .zip(pieces.iter().zip(records))
-        .map(complete)
+        .map(|(position, (listed, record))| Record {
+            id: listed.id,
+            input_version: listed.input.as_ref().map_or(0, PieceInput::version),
+            batch: key.map(|key| BatchPlace {
+                key,
+                size,
+                position,
+            }),
+            ..record
+        })
         .collect()
 }

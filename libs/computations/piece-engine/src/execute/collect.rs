@@ -58,13 +58,12 @@ impl Collector {
     pub fn list_matches(&self) -> MatchingFiles {
         let mut files = HashMap::new();
         for (root, depth) in self.list_roots() {
-            let may_match = |entry: &walkdir::DirEntry| {
-                let path = remove_dots(entry.path());
-                path.iter().count() < depth || self.matches(&path)
-            };
             let entries = WalkDir::new(Path::new(".").join(root))
                 .into_iter()
-                .filter_entry(may_match)
+                .filter_entry(|entry| {
+                    let path = remove_dots(entry.path());
+                    path.iter().count() < depth || self.matches(&path)
+                })
                 .flatten();
             let paths = entries
                 .map(|entry| remove_dots(entry.path()))
@@ -92,31 +91,29 @@ impl Collector {
         let roots = [PathBuf::new()]
             .into_iter()
             .chain(self.list_roots().map(|(root, _)| root));
-        let locate =
-            |root: PathBuf| Some((fs::canonicalize(Path::new(".").join(&root)).ok()?, root));
-        let mut roots: Vec<(PathBuf, PathBuf)> = roots.filter_map(locate).collect();
+        let mut roots: Vec<(PathBuf, PathBuf)> = roots
+            .filter_map(|root| Some((fs::canonicalize(Path::new(".").join(&root)).ok()?, root)))
+            .collect();
         roots.extend(
             crate::working_folder::find_logical_folder().map(|folder| (folder, PathBuf::new())),
         );
-        let select = |used: &observer::FileUse| {
-            let shorten = |(real, root): &(PathBuf, PathBuf)| {
-                Some(remove_dots(&root.join(used.path.strip_prefix(real).ok()?)))
-            };
-            let path = roots
-                .iter()
-                .filter_map(shorten)
-                .find(|path| self.matches(path))?;
-            let stat = read_file_stat(&path)?;
-            (used.before != Some(stat)).then_some(WrittenMatch {
-                path,
-                is_new: used.before.is_none(),
-            })
-        };
         let mut written: Vec<WrittenMatch> = trace
             .files
             .iter()
             .filter(|used| used.writer.is_some())
-            .filter_map(select)
+            .filter_map(|used| {
+                let path = roots
+                    .iter()
+                    .filter_map(|(real, root)| {
+                        Some(remove_dots(&root.join(used.path.strip_prefix(real).ok()?)))
+                    })
+                    .find(|path| self.matches(path))?;
+                let stat = read_file_stat(&path)?;
+                (used.before != Some(stat)).then_some(WrittenMatch {
+                    path,
+                    is_new: used.before.is_none(),
+                })
+            })
             .collect();
         written.sort_by(|a, b| a.path.cmp(&b.path));
         written.dedup_by(|a, b| a.path == b.path);
@@ -133,11 +130,13 @@ impl Collector {
                     "it wrote {shown} both into {{out}} and where --collect takes it from"
                 ));
             }
-            let is_moved =
-                || self.removes && *is_new && !path.is_symlink() && fs::rename(path, &copy).is_ok();
             fs::create_dir_all(copy.parent().unwrap_or(out))
                 .and_then(|()| {
-                    if is_moved() {
+                    let is_moved = self.removes
+                        && *is_new
+                        && !path.is_symlink()
+                        && fs::rename(path, &copy).is_ok();
+                    if is_moved {
                         Ok(())
                     } else {
                         fs::copy(path, &copy).map(drop)

@@ -39,7 +39,9 @@ impl ListCounter {
             b'\n'
         };
         for byte in bytes {
-            self.pieces += u64::from(*byte == end && self.has_text);
+            if *byte == end && self.has_text {
+                self.pieces += 1;
+            }
             self.has_text = *byte != end && (self.has_text || !byte.is_ascii_whitespace());
         }
         self.bytes += bytes.len() as u64;

@@ -16,11 +16,10 @@ pub(super) fn apply_pipe_failures(
     let name =
         |failure: &PipeFailure| masker.mask_text(RawText(failure.program.clone()).to_string());
     // `--ok-exit` may allow the code that a shell has made of the signal.
-    let is_fatal = |signal: &i32| 128 + signal != i32::from(record.exit_code);
-    if let Some((failure, signal)) = failures
-        .iter()
-        .find_map(|failure| Some((failure, failure.signal.filter(is_fatal)?)))
-    {
+    if let Some((failure, signal)) = failures.iter().find_map(|failure| {
+        let signal = failure.signal?;
+        (128 + signal != i32::from(record.exit_code)).then_some((failure, signal))
+    }) {
         record.ending = Ending::Other(format!(
             "`{}` within a pipe was killed by {}",
             name(failure),
@@ -42,9 +41,10 @@ pub(super) fn apply_pipe_failures(
             name(failure),
             failure.code
         );
-        match pipefail {
-            true => record.ending = Ending::Other(error),
-            false => record.pipe_error = Some(error + &line),
+        if pipefail {
+            record.ending = Ending::Other(error);
+        } else {
+            record.pipe_error = Some(error + &line);
         }
     }
 }

@@ -297,14 +297,12 @@ impl<'e> Watched<'e> {
             .pipes
             .each_ref()
             .map(|pipe| pipe.as_ref().map(|pipe| pipe.as_fd()));
-        let sources = [
-            stdout,
-            stderr,
-            self.end_signal
-                .as_ref()
-                .filter(|_| self.ended.is_none())
-                .map(|fd| fd.as_fd()),
-        ];
+        let end_signal = if self.ended.is_none() {
+            self.end_signal.as_ref().map(|fd| fd.as_fd())
+        } else {
+            None
+        };
+        let sources = [stdout, stderr, end_signal];
         let mut polled: Vec<_> = sources
             .iter()
             .flatten()
@@ -349,10 +347,11 @@ impl<'e> Watched<'e> {
             (bytes, Stream::Stdout) => output(bytes)?,
             (bytes, Stream::Stderr) => self.stderr.append(bytes),
         }
-        self.live
-            .iter()
-            .filter(|_| length > 0)
-            .for_each(|live| live.append(stream, &buffer[..length]));
+        if length > 0
+            && let Some(live) = &self.live
+        {
+            live.append(stream, &buffer[..length]);
+        }
         Ok(())
     }
 
@@ -378,13 +377,13 @@ impl<'e> Watched<'e> {
         } else {
             WaitIdOptions::STOPPED | WaitIdOptions::NOHANG
         };
-        let wait = || {
+        let Some(state) = rustix::io::retry_on_intr(|| {
             waitid(
                 WaitId::Pid(self.pid),
                 options | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT,
             )
-        };
-        let Some(state) = rustix::io::retry_on_intr(wait)? else {
+        })?
+        else {
             return Ok(());
         };
         match state.stopping_signal().map(Signal::from_named_raw) {

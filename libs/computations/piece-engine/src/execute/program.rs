@@ -47,22 +47,20 @@ impl Executor {
 
     /// Fails if a command calls a function that bash has exported, but is not run by bash.
     fn refuse_functions(&self, template: &Template) -> Result<()> {
-        let is_unknown = |name: &str| {
-            let name = RawText::from(name);
-            template.list_programs().any(|program| program == name)
+        for name in list_exported_functions() {
+            let name = RawText::from(name.as_str());
+            let is_unknown = template.list_programs().any(|program| program == name)
                 && self.search_path(&name).is_none()
-                && !(template.is_shell() && self.is_known_to_shell(template, &name))
-        };
-        list_exported_functions()
-            .find(|name| is_unknown(name))
-            .map_or(Ok(()), |name| {
-                let name = RawText::from(name.as_str());
+                && !(template.is_shell() && self.is_known_to_shell(template, &name));
+            if is_unknown {
                 let message = format!("`{name}` is an exported function, which only bash can call");
-                Err(Error::invalid(
+                return Err(Error::invalid(
                     message,
                     format!("give the command as: -- bash -c '{name} \"$1\"' _ {{}}"),
-                ))
-            })
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the first program of a command that has been checked.
@@ -77,19 +75,18 @@ impl Executor {
 
     /// Checks that bash exists, if the command has its syntax.
     pub(crate) fn check_shell(&self, template: &Template) -> Result<()> {
-        match template
-            .bash_syntax()
-            .filter(|_| self.search_path(&BASH.into()).is_none())
+        if let Some(syntax) = template.bash_syntax()
+            && self.search_path(&BASH.into()).is_none()
         {
-            Some(syntax) => Err(Error::invalid(
+            return Err(Error::invalid(
                 format!(
                     "the command needs bash because of `{}`, and bash is not installed",
                     RawText::from(syntax)
                 ),
                 "install bash, or write the command for /bin/sh",
-            )),
-            None => Ok(()),
+            ));
         }
+        Ok(())
     }
 
     /// Finds a program in the `PATH` of the commands.

@@ -159,11 +159,10 @@ impl Descendants {
 
     /// Sends a signal to those that still exist. The time of the start shows whether an id was given to another process.
     pub fn signal(&self, signal: Signal) {
-        let exists = |known: &&ProcessEntry| {
-            read_process(known.pid).is_some_and(|now| now.started == known.started)
-        };
-        for process in self.0.iter().filter(exists) {
-            let _ = kill_process(process.pid, signal);
+        for process in &self.0 {
+            if read_process(process.pid).is_some_and(|now| now.started == process.started) {
+                let _ = kill_process(process.pid, signal);
+            }
         }
     }
 }
@@ -209,17 +208,18 @@ fn list_threads(pid: Pid) -> impl Iterator<Item = PathBuf> {
 
 /// Returns the resident memory of a process and all its descendants, in KiB.
 pub(super) fn measure_memory(root: Pid) -> u64 {
-    let count_pages = |pid: Pid| {
-        let sizes =
-            fs::read_to_string(format!("/proc/{}/statm", pid.as_raw_nonzero())).unwrap_or_default();
-        sizes
-            .split(' ')
-            .nth(1)
-            .and_then(|resident| resident.parse().ok())
-            .unwrap_or(0)
-    };
-    (list_tree(root).into_iter().map(count_pages).sum::<u64>() * rustix::param::page_size() as u64)
-        >> 10
+    let pages: u64 = list_tree(root).into_iter().map(count_resident_pages).sum();
+    (pages * rustix::param::page_size() as u64) >> 10
+}
+
+fn count_resident_pages(pid: Pid) -> u64 {
+    let sizes =
+        fs::read_to_string(format!("/proc/{}/statm", pid.as_raw_nonzero())).unwrap_or_default();
+    sizes
+        .split(' ')
+        .nth(1)
+        .and_then(|resident| resident.parse().ok())
+        .unwrap_or(0)
 }
 
 /// Returns the CPU time of a process and all its descendants, in microseconds.
@@ -285,16 +285,15 @@ pub(super) fn read_activity(root: Pid) -> Activity {
 
 /// Returns true if a thread has no socket, timer or watch of files that could wake it.
 fn has_only_pipes(thread: &Path) -> bool {
-    let is_other = |target: PathBuf| {
-        ["socket:", "timerfd", "inotify"]
-            .iter()
-            .any(|kind| target.to_string_lossy().contains(kind))
-    };
     fs::read_dir(thread.join("fd")).is_ok_and(|files| {
         !files
             .flatten()
             .filter_map(|file| fs::read_link(file.path()).ok())
-            .any(is_other)
+            .any(|target| {
+                ["socket:", "timerfd", "inotify"]
+                    .iter()
+                    .any(|kind| target.to_string_lossy().contains(kind))
+            })
     })
 }
 

@@ -175,16 +175,12 @@ impl RequestWriter {
 fn write_object<'f>(
     fields: impl Iterator<Item = (&'f str, &'f RawText)>,
 ) -> Result<Vec<u8>, String> {
-    let write_field = |(name, value): (&str, &RawText)| match std::str::from_utf8(&value.0) {
-        Ok(text) => Ok(format!("{}:{}", json!(name), json!(text))),
-        Err(_) => Err(format!("`{value}` is not UTF-8, as a text in JSON must be")),
-    };
-    Ok(format!(
-        "{{{}}}\n",
-        fields
-            .map(write_field)
-            .collect::<Result<Vec<_>, _>>()?
-            .join(",")
-    )
-    .into_bytes())
+    let mut members = vec![];
+    for (name, value) in fields {
+        let Ok(text) = std::str::from_utf8(&value.0) else {
+            return Err(format!("`{value}` is not UTF-8, as a text in JSON must be"));
+        };
+        members.push(format!("{}:{}", json!(name), json!(text)));
+    }
+    Ok(format!("{{{}}}\n", members.join(",")).into_bytes())
 }

@@ -152,13 +152,9 @@ impl Resident {
         if waited == Waited::Idle {
             waited = self.end_input(job, began)?;
         }
-        let Some((answer, rest)) = self
-            .pipes
-            .as_mut()
-            .filter(|_| waited == Waited::Reached)
-            .map(Pipes::take_line)
-        else {
-            return self.fail(job, Failure::Waiting(waited, job.time_limit), began);
+        let (answer, rest) = match &mut self.pipes {
+            Some(pipes) if waited == Waited::Reached => pipes.take_line(),
+            _ => return self.fail(job, Failure::Waiting(waited, job.time_limit), began),
         };
         if !rest.is_empty() {
             return self.fail(
@@ -185,8 +181,9 @@ impl Resident {
             }
             _ => Waited::Reached,
         };
-        let Some(pipes) = self.pipes.as_mut().filter(|_| waited == Waited::Reached) else {
-            return Ok(Some(Failure::Waiting(waited, limit)));
+        let pipes = match &mut self.pipes {
+            Some(pipes) if waited == Waited::Reached => pipes,
+            _ => return Ok(Some(Failure::Waiting(waited, limit))),
         };
         if !pipes.has_line() {
             self.idle_activity = silence::await_idle_activity(job, pipes.pid);
@@ -295,20 +292,19 @@ impl Resident {
         } = pipes;
         let mut watched = Watched::new(child, job.executor, Some(job.live));
         watched.stderr = stderr;
-        let mut append = |bytes: &[u8]| {
-            stdout.extend(
-                &bytes[..bytes
-                    .len()
-                    .min(MAX_ANSWER_BYTES.saturating_sub(stdout.len()))],
-            );
-            Ok(())
-        };
         let finished = watched.finish(
             Attempts {
                 time_limit: Some(patience),
                 ..Attempts::default()
             },
-            &mut append,
+            &mut |bytes: &[u8]| {
+                stdout.extend(
+                    &bytes[..bytes
+                        .len()
+                        .min(MAX_ANSWER_BYTES.saturating_sub(stdout.len()))],
+                );
+                Ok(())
+            },
         )?;
         drop(input);
         Ok(finished.map(|mut finished| {
@@ -324,10 +320,11 @@ impl Resident {
 
     /// Gives a record the memory of the process, and the CPU time since the last measurement.
     fn measure(&mut self, record: &mut Record) {
-        if let Some(pipes) = self.pipes.as_ref().filter(|_| {
-            self.measured
+        if let Some(pipes) = &self.pipes
+            && self
+                .measured
                 .is_none_or(|at| at.elapsed() > MEASURE_INTERVAL)
-        }) {
+        {
             self.measured = Some(Instant::now());
             self.memory_kib = measure_memory(pipes.pid);
             record.cpu_micros = measure_cpu(pipes.pid).saturating_sub(self.cpu_micros);

@@ -176,8 +176,9 @@ impl WatchPolicy {
         } else {
             "; because of --collect, such pieces run one at a time"
         };
-        let note = || format!("{event}, because {reason}; {WITHOUT_OBSERVING}{pipes}{turns}");
-        state.notes.entry(reason.to_owned()).or_insert_with(note);
+        state.notes.entry(reason.to_owned()).or_insert_with(|| {
+            format!("{event}, because {reason}; {WITHOUT_OBSERVING}{pipes}{turns}")
+        });
     }
 }
 
@@ -211,7 +212,11 @@ impl CommandWatch {
     }
 
     pub(crate) fn tracer(&self) -> Option<&Tracer> {
-        self.tracer.as_ref().filter(|_| self.is_observed)
+        if self.is_observed {
+            self.tracer.as_ref()
+        } else {
+            None
+        }
     }
 
     pub(crate) fn collects(&self) -> bool {
@@ -231,27 +236,27 @@ impl CommandWatch {
             Some(owner) => state.obstacles.pieces.get(&owner.to_number()),
             None => state.obstacles.command.as_ref(),
         };
-        let examine = |program: &PathBuf| match state.programs.get(program) {
-            Some(found) => found.clone(),
-            None => state
-                .programs
-                .entry(program.clone())
-                .or_insert(find_obstacle(program, keeps_privileges))
-                .clone(),
-        };
-        // `--collect` would miss the files that are not seen.
-        let blind_spot = || {
+        let mut obstacle = known.cloned().or_else(|| {
             subject
                 .programs
                 .iter()
-                .filter(|_| self.collects())
-                .find_map(|program| find_blind_spot(program))
-        };
-        match known
-            .cloned()
-            .or_else(|| subject.programs.iter().find_map(examine))
-            .or_else(blind_spot)
-        {
+                .find_map(|program| match state.programs.get(program) {
+                    Some(found) => found.clone(),
+                    None => state
+                        .programs
+                        .entry(program.clone())
+                        .or_insert(find_obstacle(program, keeps_privileges))
+                        .clone(),
+                })
+        });
+        // `--collect` would miss the files that are not seen.
+        if obstacle.is_none() && self.collects() {
+            obstacle = subject
+                .programs
+                .iter()
+                .find_map(|program| find_blind_spot(program));
+        }
+        match obstacle {
             Some(reason) => {
                 self.policy
                     .add_note(state, &reason, "Marea runs the command unobserved")
@@ -314,13 +319,20 @@ impl CommandWatch {
 
     /// Returns true if the last attempt does not count, and must run again unobserved.
     pub(crate) fn must_repeat(&mut self, subject: WatchSubject<'_>, has_failed: bool) -> bool {
+        if !self.is_observed {
+            return false;
+        }
         let collects = self.collects();
-        let Some(tracer) = self.tracer.as_mut().filter(|_| self.is_observed) else {
+        let Some(tracer) = &mut self.tracer else {
             return false;
         };
         let trace = self.trace.get_mut();
         // `--collect` would miss the files that were not seen.
-        let blind_spot = trace.blind_spot.clone().filter(|_| collects);
+        let blind_spot = if collects {
+            trace.blind_spot.clone()
+        } else {
+            None
+        };
         let state = &mut *self.policy.state.lock();
         let event = "the attempts that had begun ran again unobserved, which costs no retry but repeats their side effects";
         if let Some(reason) = trace.obstacle.take().or(blind_spot) {
@@ -407,9 +419,10 @@ impl WatchedAttempt<'_> {
             apply_pipe_failures(&failures, finished, policy.pipefail, masker);
         }
         if finished.record.is_success() && self.watch.collects() {
-            let written = match self.watch.is_observed {
-                true => policy.collector.select_written(&trace),
-                false => policy.collector.select_changed(&self.before),
+            let written = if self.watch.is_observed {
+                policy.collector.select_written(&trace)
+            } else {
+                policy.collector.select_changed(&self.before)
             };
             if let Err(reason) = policy.collector.copy_files(&written, out) {
                 finished.record.ending = Ending::Other(reason);

@@ -64,16 +64,13 @@ pub(crate) fn search_program(name: &Path, folders: &[u8]) -> Option<PathBuf> {
 /// Returns what a pattern matches, as far as it can be read.
 pub fn list_matches(pattern: &RawText) -> Vec<PathBuf> {
     let mut paths = vec![];
-    let mut add = |found| {
-        paths.extend(if let PatternMatch::Found(path) = found {
-            Some(remove_dots(&path))
-        } else {
-            None
-        });
-        Ok(())
-    };
     // The shell cannot read the rest either.
-    let _ = visit_matches(&pattern.0, &|_| false, &mut add);
+    let _ = visit_matches(&pattern.0, &|_| false, &mut |found| {
+        if let PatternMatch::Found(path) = found {
+            paths.push(remove_dots(&path));
+        }
+        Ok(())
+    });
     paths
 }
 
@@ -179,8 +176,6 @@ impl CodeSearch<'_> {
         let path = name.fill_path(values);
         let folder = name.fill_folder(values);
         let is_named = self.depth == 0 && name.is_whole && folder.as_os_str().is_empty();
-        let search =
-            || search_program(text.as_path(), &name.program_path).filter(|_| self.finder.is_here);
         let pattern = name.fill_pattern(values);
         match name.kind {
             // As in `for part in lib/*.sh; do . "$part"; done`.
@@ -196,9 +191,11 @@ impl CodeSearch<'_> {
                 }
             }
             NameKind::Program if !text.0.contains(&b'/') => {
-                search()
-                    .into_iter()
-                    .for_each(|path| self.add_program(text.clone(), &path, name, &folder));
+                if self.finder.is_here
+                    && let Some(path) = search_program(text.as_path(), &name.program_path)
+                {
+                    self.add_program(text.clone(), &path, name, &folder);
+                }
             }
             NameKind::Program if is_executable(&path) => {
                 self.add_file(&path, is_named);
@@ -213,12 +210,11 @@ impl CodeSearch<'_> {
             }
             NameKind::Sourced => {
                 let in_path =
-                    || split_folders(&name.program_path).map(|folder| folder.join(text.as_path()));
-                for path in [path]
+                    split_folders(&name.program_path).map(|folder| folder.join(text.as_path()));
+                if let Some(path) = [path]
                     .into_iter()
-                    .chain(in_path())
-                    .filter(|path| path.is_file())
-                    .take(1)
+                    .chain(in_path)
+                    .find(|path| path.is_file())
                 {
                     self.add_file(&path, is_named);
                     self.search_script(&path, Some(Language::Shell), name, &folder);
@@ -348,13 +344,14 @@ impl CodeSearch<'_> {
             .split(|byte| *byte == b'\n')
             .next()?;
         let line = String::from_utf8_lossy(line);
-        let is_program =
-            |word: &&str| !word.ends_with("/env") && !word.starts_with('-') && !word.contains('=');
-        let program = line.split_whitespace().find(is_program)?;
-        let path =
-            search_program(Path::new(program), &name.program_path).filter(|_| self.finder.is_here);
-        path.iter()
-            .for_each(|path| self.add_program(program.into(), path, name, folder));
+        let program = line.split_whitespace().find(|word| {
+            !word.ends_with("/env") && !word.starts_with('-') && !word.contains('=')
+        })?;
+        if self.finder.is_here
+            && let Some(path) = search_program(Path::new(program), &name.program_path)
+        {
+            self.add_program(program.into(), &path, name, folder);
+        }
         Language::of_interpreter(program.rsplit('/').next()?)
     }
 
@@ -384,16 +381,15 @@ impl CodeSearch<'_> {
         // Of a script elsewhere, such as the starter of a version manager, only `source` counts.
         let is_own =
             fs::canonicalize(path).is_ok_and(|real| real.starts_with(&self.finder.working_folder));
-        let counts = |name: &&Name| match name.kind {
-            NameKind::Data(_) => false,
-            NameKind::Program | NameKind::Importer => is_own,
-            _ => true,
-        };
         self.depth += 1;
         names
             .known
             .iter()
-            .filter(counts)
+            .filter(|name| match name.kind {
+                NameKind::Data(_) => false,
+                NameKind::Program | NameKind::Importer => is_own,
+                _ => true,
+            })
             .for_each(|name| self.add_name(name, &[]));
         self.depth -= 1;
     }
@@ -419,12 +415,13 @@ impl CodeSearch<'_> {
 
     /// Returns the folders in which Python finds local modules.
     fn list_python_roots(&self, home: &Path, name: &Name, folder: &Path) -> Vec<PathBuf> {
-        let listed = split_folders(&name.module_path).filter(|_| !name.module_path.is_empty());
-        // A path that was built from `$PWD` starts in the folder of the run.
-        let mut roots: Vec<PathBuf> = [home.to_owned()]
-            .into_iter()
-            .chain(listed.flat_map(|root| [folder.join(&root), root]))
-            .collect();
+        let mut roots = vec![home.to_owned()];
+        if !name.module_path.is_empty() {
+            // A path that was built from `$PWD` starts in the folder of the run.
+            roots.extend(
+                split_folders(&name.module_path).flat_map(|root| [folder.join(&root), root]),
+            );
+        }
         // `--call` loads a file of a package as a part of it.
         let packages = home
             .ancestors()

@@ -51,10 +51,12 @@ impl Follower<'_> {
                     .known
                     .iter()
                     .all(|name| name.kind != NameKind::Sourced);
+            if !is_known {
+                return vec![];
+            }
             names
                 .known
                 .iter()
-                .filter(|_| is_known)
                 .filter_map(|name| name.fill_pattern(values))
                 .collect()
         })

@@ -92,17 +92,19 @@ impl FolderListing {
             .filter_map(|path| Some((path, fs::metadata(path).ok()?)))
             .collect();
         let limit = choose_limit(files.iter().map(|(_, about)| about.len()).sum());
-        let read = |(path, about): (&PathBuf, Metadata)| {
-            let name = RawText::from(path.strip_prefix(folder).unwrap_or(path));
-            let state = read_file(
-                path,
-                &about,
-                self.files.get(&name).map(|file| file.state),
-                limit,
-            );
-            (name, about, state)
-        };
-        files.into_iter().map(read).collect()
+        files
+            .into_iter()
+            .map(|(path, about)| {
+                let name = RawText::from(path.strip_prefix(folder).unwrap_or(path));
+                let state = read_file(
+                    path,
+                    &about,
+                    self.files.get(&name).map(|file| file.state),
+                    limit,
+                );
+                (name, about, state)
+            })
+            .collect()
     }
 
     /// An empty file, such as `.gitkeep`, says nothing about the purpose of a folder.
@@ -142,12 +144,11 @@ impl FolderListing {
             let state = now.remove(name);
             let is_same = state.is_some_and(|state| state.identify() == file.state.identify());
             // It may be something that the first piece has downloaded for all.
-            let has_no_name = |owners: &[FileOwner]| {
-                !owners.is_empty() && !owners.iter().any(|owner| owner.has_name)
-            };
             if state.is_some()
                 && !is_same
-                && matches!(&file.role, FileRole::Output(owners) if has_no_name(owners))
+                && let FileRole::Output(owners) = &file.role
+                && !owners.is_empty()
+                && !owners.iter().any(|owner| owner.has_name)
             {
                 file.role = FileRole::Suspect;
             }
@@ -160,13 +161,14 @@ impl FolderListing {
             } else {
                 CauseKind::OutputGone
             };
-            let cause = || Cause {
-                kind,
-                path: folder.join(name.as_path()).as_path().into(),
-            };
             let affected = owners.iter().filter(|owner| !is_same || owner.is_displaced);
-            lost.extend(affected.map(|owner| ((owner.piece, owner.start), cause())));
-            file.state = state.filter(|_| is_same).unwrap_or(file.state);
+            for owner in affected {
+                let path = folder.join(name.as_path()).as_path().into();
+                lost.push(((owner.piece, owner.start), Cause { kind, path }));
+            }
+            if is_same && let Some(state) = state {
+                file.state = state;
+            }
             state.is_some() || !owners.is_empty()
         });
         has_changed |= !now.is_empty() && !has_only_outputs;

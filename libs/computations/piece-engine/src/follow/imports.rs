@@ -115,23 +115,24 @@ fn add_calls(statement: &str, home: &Path, roots: &mut Vec<PathBuf>, imports: &m
         let steps = steps.saturating_sub(1) + usize::from(index.unwrap_or_default());
         let of_file = (0..steps).fold(home.to_owned(), |path, _| leave_folder(&path, ".."));
         // A variable often stands for the folder of the script.
-        let bases = match statement.contains("__file__") {
-            true => vec![of_file],
-            false if statement.contains("join(") || statement.contains(" / ") => {
-                vec![home.to_owned(), PathBuf::new()]
-            }
-            false => vec![PathBuf::new()],
-        };
-        let step = |path: PathBuf, text: &&str| {
-            if *text == ".." {
-                leave_folder(&path, text)
-            } else {
-                path.join(text)
-            }
+        let bases = if statement.contains("__file__") {
+            vec![of_file]
+        } else if statement.contains("join(") || statement.contains(" / ") {
+            vec![home.to_owned(), PathBuf::new()]
+        } else {
+            vec![PathBuf::new()]
         };
         let is_known =
             statement.contains("__file__") || statement.contains("cwd(") || !texts.is_empty();
-        let found = bases.into_iter().map(|base| texts.iter().fold(base, step));
+        let found = bases.into_iter().map(|base| {
+            texts.iter().fold(base, |path, text| {
+                if *text == ".." {
+                    leave_folder(&path, text)
+                } else {
+                    path.join(text)
+                }
+            })
+        });
         let known = roots.len();
         roots.extend(found.filter(|root| is_known && Path::new(".").join(root).is_dir()));
         imports
@@ -167,28 +168,27 @@ fn list_quoted(text: &str) -> Vec<&str> {
 
 /// Returns the files that Python runs to import a module: its own and those of its packages.
 pub(super) fn find_module(module: &str, roots: &[PathBuf]) -> Vec<PathBuf> {
-    let is_name = |part: &&str| {
-        !part.is_empty()
-            && part
-                .chars()
-                .all(|c| c.is_alphanumeric() || "_-".contains(c))
-    };
-    let search = |root: &PathBuf| {
-        let mut path = root.clone();
-        let mut files = vec![];
-        for part in module.split('.').take_while(is_name) {
-            path.push(part);
-            files.extend(
-                [path.join("__init__.py"), path.with_extension("py")]
-                    .into_iter()
-                    .find(|file| file.is_file()),
-            );
-        }
-        files
-    };
     roots
         .iter()
-        .map(search)
+        .map(|root| {
+            let mut path = root.clone();
+            let mut files = vec![];
+            let parts = module.split('.').take_while(|part| {
+                !part.is_empty()
+                    && part
+                        .chars()
+                        .all(|c| c.is_alphanumeric() || "_-".contains(c))
+            });
+            for part in parts {
+                path.push(part);
+                files.extend(
+                    [path.join("__init__.py"), path.with_extension("py")]
+                        .into_iter()
+                        .find(|file| file.is_file()),
+                );
+            }
+            files
+        })
         .find(|files| !files.is_empty())
         .unwrap_or_default()
 }
@@ -200,32 +200,29 @@ pub(super) fn find_r_sources(text: &str) -> Vec<Option<PathBuf>> {
         .map(|line| line.split('#').next().unwrap_or_default())
         .collect();
     let code = code.join(" ");
-    let is_call =
-        |(at, _): &(usize, &str)| !code[..*at].ends_with(|c: char| c.is_alphanumeric() || c == '_');
-    let read_path = |(at, name): (usize, &str)| {
-        let arguments = code[at + name.len()..].trim_start().strip_prefix('(')?;
-        let arguments = arguments.split(')').next().unwrap_or_default();
-        // As in `file.path("R", "util.R")`. Further arguments, such as an encoding, are no part of the path.
-        let texts = list_quoted(arguments)
-            .into_iter()
-            .take(if arguments.contains('(') {
-                usize::MAX
-            } else {
-                1
-            });
-        let path: PathBuf = texts
-            .map(|text| {
-                if arguments.contains('(') {
-                    text.trim_start_matches('/')
-                } else {
-                    text
-                }
-            })
-            .collect();
-        Some(Some(path).filter(|path| path != Path::new("")))
-    };
     code.match_indices("source")
-        .filter(is_call)
-        .filter_map(read_path)
+        .filter(|(at, _)| !code[..*at].ends_with(|c: char| c.is_alphanumeric() || c == '_'))
+        .filter_map(|(at, name)| {
+            let arguments = code[at + name.len()..].trim_start().strip_prefix('(')?;
+            let arguments = arguments.split(')').next().unwrap_or_default();
+            // As in `file.path("R", "util.R")`. Further arguments, such as an encoding, are no part of the path.
+            let texts = list_quoted(arguments)
+                .into_iter()
+                .take(if arguments.contains('(') {
+                    usize::MAX
+                } else {
+                    1
+                });
+            let path: PathBuf = texts
+                .map(|text| {
+                    if arguments.contains('(') {
+                        text.trim_start_matches('/')
+                    } else {
+                        text
+                    }
+                })
+                .collect();
+            Some(Some(path).filter(|path| path != Path::new("")))
+        })
         .collect()
 }

@@ -10,7 +10,7 @@ use pieces::{
     template::names::{Name, NameKind, Names},
 };
 
-use super::code::{CodeFile, CodeFinder, list_matches};
+use super::code::{CodeFinder, list_matches};
 
 /// A file that a command names or loads.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -101,18 +101,17 @@ impl NamedFiles {
             .take_while(|_| !names.is_empty())
             .map(|listed| template.list_values(listed.index, &listed.piece));
         let mut seen = HashSet::new();
-        let find_all = |values: Vec<Vec<u8>>| {
+        let files = values.flat_map(|values| {
+            let loaded = names.iter().flat_map(|name| self.find_code(name, &values));
             // The file of the piece itself is sent as such.
-            let loaded = |name: &Name| {
-                self.find_code(name, &values).into_iter().filter(|file| {
+            loaded
+                .filter(|file| {
                     !values
                         .iter()
                         .any(|value| value == file.path.as_os_str().as_encoded_bytes())
                 })
-            };
-            names.iter().flat_map(loaded).collect::<Vec<_>>()
-        };
-        let files = values.flat_map(find_all);
+                .collect::<Vec<_>>()
+        });
         files
             .filter(|file| seen.insert(file.path.clone()))
             .filter(|file| {
@@ -136,25 +135,31 @@ impl NamedFiles {
     }
 
     fn find_code(&self, name: &Name, values: &[Vec<u8>]) -> Vec<NamedFile> {
-        let to_file = |file: &CodeFile| {
-            let path = if file.is_named {
-                file.path.clone()
-            } else {
-                file.name.as_path().to_owned()
-            };
-            NamedFile {
-                path,
-                is_whole_word: file.is_named,
-            }
-        };
-        self.0.find(name, values).iter().map(to_file).collect()
+        self.0
+            .find(name, values)
+            .iter()
+            .map(|file| {
+                let path = if file.is_named {
+                    file.path.clone()
+                } else {
+                    file.name.as_path().to_owned()
+                };
+                NamedFile {
+                    path,
+                    is_whole_word: file.is_named,
+                }
+            })
+            .collect()
     }
 
     /// Returns remarks about code that may be missing.
     pub fn list_notes(&self) -> Vec<String> {
-        let describe = |(what, reason)| {
-            format!("files of `{what}` are not sent, because {reason}; add them with --input")
-        };
-        self.0.take_unfollowed().into_iter().map(describe).collect()
+        self.0
+            .take_unfollowed()
+            .into_iter()
+            .map(|(what, reason)| {
+                format!("files of `{what}` are not sent, because {reason}; add them with --input")
+            })
+            .collect()
     }
 }

@@ -177,7 +177,12 @@ impl<'r> PathReader<'r> {
         };
         let is_system = SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder))
             && !path.starts_with("/dev/shm");
-        let state = match (&target, fs::metadata(path).ok().filter(|_| !is_system)) {
+        let about = if is_system {
+            None
+        } else {
+            fs::metadata(path).ok()
+        };
+        let state = match (&target, about) {
             (Target::Pattern, _) => {
                 self.read_set(&seen, piece, known, || self.list_matches(&seen.path))
             }
@@ -268,10 +273,10 @@ impl<'r> PathReader<'r> {
             return last.state;
         }
         let known = last.and_then(|last| last.state.ok().flatten()).or(known);
-        let read = |files: Vec<PathBuf>| {
-            fingerprint::read_files(files.iter().map(PathBuf::as_path), Path::new(""), known)
-        };
-        let state = list().map(|files| Some(read(files))).ok_or(());
+        let state = list().ok_or(()).map(|files| {
+            let paths = files.iter().map(PathBuf::as_path);
+            Some(fingerprint::read_files(paths, Path::new(""), known))
+        });
         let piece = Some(piece).filter(|piece| last.is_none_or(|last| last.piece == Some(*piece)));
         // Small folders are always read.
         let rest = began
@@ -322,16 +327,15 @@ impl<'r> PathReader<'r> {
 
     /// Adds the files below a folder. Returns false if there are too many entries.
     fn add_files(&self, folder: &Path, files: &mut Vec<PathBuf>) -> bool {
-        let is_wanted = |entry: &walkdir::DirEntry| {
-            let is_own = entry.depth() > 0
-                && entry.file_type().is_dir()
-                && self.own.holds_results(entry.path());
-            !is_own && !IGNORED_NAMES.iter().any(|name| entry.file_name() == *name)
-        };
         let entries = WalkDir::new(folder)
             .follow_links(true)
             .into_iter()
-            .filter_entry(is_wanted);
+            .filter_entry(|entry| {
+                let is_own = entry.depth() > 0
+                    && entry.file_type().is_dir()
+                    && self.own.holds_results(entry.path());
+                !is_own && !IGNORED_NAMES.iter().any(|name| entry.file_name() == *name)
+            });
 
         let mut links_up = vec![];
         for (count, entry) in (files.len()..).zip(entries) {
@@ -357,13 +361,12 @@ impl<'r> PathReader<'r> {
 
     fn list_matches(&self, pattern: &RawText) -> Option<Vec<PathBuf>> {
         let mut files = vec![];
-        let mut add = |found| match found {
+        let visited = visit_matches(&pattern.0, &|_| false, &mut |found| match found {
             PatternMatch::Found(path) if !self.add_files(&path, &mut files) => {
                 Err(Error::invalid("", ""))
             }
             _ => Ok(()),
-        };
-        let visited = visit_matches(&pattern.0, &|_| false, &mut add);
+        });
         match &visited {
             Ok(()) => files.sort_unstable(),
             Err(Error::Invalid { .. }) => self.note_too_large(pattern),

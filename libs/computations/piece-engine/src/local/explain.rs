@@ -1,11 +1,7 @@
 //! Lists the files that the pieces of a stored run have used, and their changes since. Needs neither the run's command
 //! nor its lock.
 
-use std::{
-    collections::HashSet,
-    ffi::OsString,
-    path::{Path, PathBuf},
-};
+use std::{collections::HashSet, ffi::OsString, path::PathBuf};
 
 use pieces::{
     Change, Error, Fingerprint, MAX_PIECES, Piece, PieceInput, RawText, Record, Result, SeenPath,
@@ -110,10 +106,6 @@ impl RunInspector {
             .ok_or_else(|| Error::invalid("the run has no pieces yet", ""))?;
         let memory = Memory::read(folder, &description)?;
         let given = &memory.last_start;
-        let read_variable = |name: &str| match given.variables.get(name) {
-            Some(value) => Some(OsString::from(value.as_path())),
-            None => std::env::var_os(name),
-        };
         let start = StartFacts {
             ignored: [&given.ignored, ignored].concat(),
             ..StartFacts::default()
@@ -124,7 +116,10 @@ impl RunInspector {
             own: own.clone(),
             start,
             command,
-            read_variable: &read_variable,
+            read_variable: &|name| match given.variables.get(name) {
+                Some(value) => Some(OsString::from(value.as_path())),
+                None => std::env::var_os(name),
+            },
             given: given.given.clone(),
             key: memory.key.unwrap_or_default(),
         };
@@ -153,24 +148,6 @@ impl RunInspector {
             .observed
             .iter()
             .flat_map(|observed| self.files.explain(piece, observed));
-        // Records before stored format 8 have words of their scripts as unset variables.
-        let is_shown = |(path, changes): &(ObservedPath, Vec<String>)| {
-            path.1 != PathState::Variable(0) || !changes.is_empty()
-        };
-        let explain = |(ObservedPath(path, state), changes)| {
-            let path = match &state {
-                PathState::Program(Some(found)) | PathState::Library(Some(found)) => {
-                    RawText([&path.0[..], b" -> ", &found.0].concat())
-                }
-                PathState::Variable(_) => RawText([b"$", &path.0[..]].concat()),
-                _ => path,
-            };
-            ExplainedPath {
-                usage: name_use(&state),
-                path,
-                changes,
-            }
-        };
         let named = self
             .compare_named(record)
             .map(|(path, cause)| ExplainedPath {
@@ -179,8 +156,22 @@ impl RunInspector {
                 changes: cause.iter().map(|cause| cause.describe(false)).collect(),
             });
         let mut paths: Vec<ExplainedPath> = observed
-            .filter(is_shown)
-            .map(explain)
+            // Records before stored format 8 have words of their scripts as unset variables.
+            .filter(|(path, changes)| path.1 != PathState::Variable(0) || !changes.is_empty())
+            .map(|(ObservedPath(path, state), changes)| {
+                let path = match &state {
+                    PathState::Program(Some(found)) | PathState::Library(Some(found)) => {
+                        RawText([&path.0[..], b" -> ", &found.0].concat())
+                    }
+                    PathState::Variable(_) => RawText([b"$", &path.0[..]].concat()),
+                    _ => path,
+                };
+                ExplainedPath {
+                    usage: name_use(&state),
+                    path,
+                    changes,
+                }
+            })
             .chain(named)
             .collect();
         if let Some(cause) = self
@@ -204,32 +195,37 @@ impl RunInspector {
         &'i self,
         record: &'i Record,
     ) -> impl Iterator<Item = (RawText, Option<Cause>)> + 'i {
-        let code = self
-            .memory
-            .shared
-            .list_code()
-            .filter(|_| !record.is_fully_observed());
-        let code = code.map(|(path, state)| (path.clone(), self.compare_file(&path, state)));
-        let compare = |seen: &SeenPath| {
-            let is_file = seen.usage.has_content()
-                && seen.usage != Usage::SharedFolder
-                && !seen.path.as_path().is_dir();
-            let is_comparable = is_file
-                && !pieces::pattern::is_pattern(&seen.path.0)
-                && !seen.path.0.starts_with(PROGRAM_PREFIX);
-            let cause = match seen.change {
-                Change::Unexplained => Some(Cause::new(CauseKind::ChangedMeanwhile, &seen.path)),
-                _ => seen
-                    .state
-                    .filter(|_| is_comparable)
-                    .and_then(|state| self.compare_file(&seen.path, state)),
-            };
-            (
-                seen.path.clone(),
-                cause.filter(|_| !self.memory.history.has_log(record.edition, &seen.path)),
-            )
-        };
-        record.seen.iter().map(compare).chain(code)
+        let code = (!record.is_fully_observed()).then(|| self.memory.shared.list_code());
+        let code = code
+            .into_iter()
+            .flatten()
+            .map(|(path, state)| (path.clone(), self.compare_file(&path, state)));
+        record
+            .seen
+            .iter()
+            .map(move |seen| (seen.path.clone(), self.compare_seen(record, seen)))
+            .chain(code)
+    }
+
+    fn compare_seen(&self, record: &Record, seen: &SeenPath) -> Option<Cause> {
+        if self.memory.history.has_log(record.edition, &seen.path) {
+            return None;
+        }
+        if seen.change == Change::Unexplained {
+            return Some(Cause::new(CauseKind::ChangedMeanwhile, &seen.path));
+        }
+
+        let is_file = seen.usage.has_content()
+            && seen.usage != Usage::SharedFolder
+            && !seen.path.as_path().is_dir();
+        let is_comparable = is_file
+            && !pieces::pattern::is_pattern(&seen.path.0)
+            && !seen.path.0.starts_with(PROGRAM_PREFIX);
+        if is_comparable {
+            self.compare_file(&seen.path, seen.state?)
+        } else {
+            None
+        }
     }
 
     fn compare_file(&self, path: &RawText, state: Fingerprint) -> Option<Cause> {
@@ -299,11 +295,10 @@ impl RunInspector {
     fn find_each_files(&self) -> Result<HashSet<RawText>> {
         let name = self.folder.read_description()?.unwrap_or_default().name;
         let runs = LocalRuns::new(self.folder.locate_state().to_owned());
-        let is_skipped = |folder: &Path| runs.holds_outputs(&name, folder);
         let search = FileSearch {
             option: "--each",
             limit: MAX_PIECES,
-            is_skipped: &is_skipped,
+            is_skipped: &|folder| runs.holds_outputs(&name, folder),
             own: &self.own,
             removed: &self.find_removed_files()?,
         };

@@ -116,13 +116,12 @@ impl<'f> StartFiles<'f> {
         }
 
         known.add_edits(changed);
-        let is_other = |other: &StartBasis| {
+        self.edits = known.list_edits(&|path| path.ancestors().any(is_exempt), |other| {
             let variables = self
                 .observed
                 .find_changed_variables(Some(other.environment), false);
             other.signature != self.basis.signature || variables.is_some()
-        };
-        self.edits = known.list_edits(&|path| path.ancestors().any(is_exempt), is_other);
+        });
         Ok(())
     }
 

@@ -19,7 +19,7 @@ use pieces::{
     template::names::remove_dots,
 };
 use serde::{Deserialize, Serialize};
-use walkdir::{DirEntry, WalkDir};
+use walkdir::WalkDir;
 
 use crate::{
     follow::fingerprint::{
@@ -134,10 +134,14 @@ impl FolderFiles {
             .overwrites
             .last()
             .is_some_and(|(basis, _)| basis.start == self.latest.start);
-        let read_beginning = || hash_bytes(File::open(path.as_path())?, before.bytes);
-        if !is_known
-            && !(before.bytes > 0 && read_beginning().is_ok_and(|hash| hash == before.content))
-        {
+        if is_known {
+            return;
+        }
+        let is_appended = before.bytes > 0
+            && File::open(path.as_path())
+                .and_then(|file| hash_bytes(file, before.bytes))
+                .is_ok_and(|hash| hash == before.content);
+        if !is_appended {
             self.overwrites.push((self.latest, path.clone()));
             self.overwrites
                 .drain(..self.overwrites.len().saturating_sub(MAX_OVERWRITES));
@@ -193,20 +197,19 @@ impl FolderEdits {
 
 /// Lists one file more than the limit at most.
 fn list_files(own: &OwnOutputs, is_exempt: &dyn Fn(&Path) -> bool) -> Vec<(RawText, Metadata)> {
-    let is_wanted = |entry: &DirEntry| {
-        let name = entry.file_name().as_encoded_bytes();
-        let is_left_out = name.starts_with(b".")
-            || is_incidental_entry(name)
-            || (entry.file_type().is_dir() && own.holds_results(entry.path()))
-            || is_exempt(&remove_dots(entry.path()));
-        !is_left_out
-    };
     let entries = WalkDir::new(".")
         .min_depth(1)
         .follow_links(true)
         .sort_by_file_name()
         .into_iter()
-        .filter_entry(is_wanted);
+        .filter_entry(|entry| {
+            let name = entry.file_name().as_encoded_bytes();
+            let is_left_out = name.starts_with(b".")
+                || is_incidental_entry(name)
+                || (entry.file_type().is_dir() && own.holds_results(entry.path()))
+                || is_exempt(&remove_dots(entry.path()));
+            !is_left_out
+        });
 
     // A piece cannot read what Marea cannot.
     let files = entries.flatten().filter_map(|entry| {
@@ -241,11 +244,10 @@ pub(super) fn remove_matches(paths: &mut BTreeMap<RawText, Start>, named: &RawTe
         .unwrap_or_default();
     let end = RawText([beginning, &[u8::MAX]].concat());
 
-    let is_match = |path: &RawText, _: &mut Start| match &pattern {
-        Some(pattern) => pattern.matches(path.as_path()),
-        None => !beginning.is_empty() && path.as_path().starts_with(named.as_path()),
-    };
     paths
-        .extract_if(RawText(beginning.to_vec())..end, is_match)
+        .extract_if(RawText(beginning.to_vec())..end, |path, _| match &pattern {
+            Some(pattern) => pattern.matches(path.as_path()),
+            None => !beginning.is_empty() && path.as_path().starts_with(named.as_path()),
+        })
         .for_each(drop);
 }

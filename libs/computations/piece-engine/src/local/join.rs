@@ -25,12 +25,11 @@ pub(super) fn join_pieces(pool: &Pool<'_>, data: &LocalData, template: &Template
         &(&pool.context.run.options.join, &[0; 0][..]),
     );
     let stamp = pool.tracker.lock().stamp_join(hash_value(&signature));
-    let read_named = |earlier: &[_]| read_named(pool, template, earlier);
     let record = match find_joined(
         data.list_joins()?,
         stamp,
         &pool.context.run.options,
-        read_named,
+        |earlier| read_named(pool, template, earlier),
         pool.files,
     ) {
         Ok(record) => {

@@ -106,26 +106,26 @@ impl<'p> Pool<'p> {
         report: &(dyn Fn(&RunStatus) + Sync),
         work: impl FnOnce() -> Result<()>,
     ) -> Result<()> {
-        let mut reaped = Instant::now();
-        let commit = || {
-            let committed = self.commit().and_then(|()| self.write_tails(false));
-            self.note_error(committed.and_then(|()| self.folder.write_status(&self.read_status())));
-        };
-        let observe = move || {
-            self.add_notes(self.run.policy.list_notes());
-            report(&self.read_status());
-            if self.folder.join(STOP_FILE).exists() {
-                self.run.stop(Stop::Requested);
-            }
-            if reaped.elapsed() > REAP_INTERVAL {
-                self.run.executor.reap_orphans();
-                reaped = Instant::now();
-            }
-        };
         thread::scope(|scope| {
+            let mut reaped = Instant::now();
             let _stops = [
-                repeat(scope, COMMIT_INTERVAL, commit),
-                repeat(scope, REPORT_INTERVAL, observe),
+                repeat(scope, COMMIT_INTERVAL, || {
+                    let committed = self.commit().and_then(|()| self.write_tails(false));
+                    self.note_error(
+                        committed.and_then(|()| self.folder.write_status(&self.read_status())),
+                    );
+                }),
+                repeat(scope, REPORT_INTERVAL, move || {
+                    self.add_notes(self.run.policy.list_notes());
+                    report(&self.read_status());
+                    if self.folder.join(STOP_FILE).exists() {
+                        self.run.stop(Stop::Requested);
+                    }
+                    if reaped.elapsed() > REAP_INTERVAL {
+                        self.run.executor.reap_orphans();
+                        reaped = Instant::now();
+                    }
+                }),
             ];
             self.note_error(work());
         });
@@ -135,12 +135,11 @@ impl<'p> Pool<'p> {
 
     pub fn read_status(&self) -> RunStatus {
         let active = self.active.load(Ordering::Relaxed);
-        let running = self
-            .logs
-            .iter()
-            .filter(|_| active > 0)
-            .filter_map(|log| log.describe())
-            .collect();
+        let running = if active > 0 {
+            self.logs.iter().filter_map(|log| log.describe()).collect()
+        } else {
+            vec![]
+        };
         let mut tracker = self.tracker.lock();
         tracker.set_running(running);
         tracker.update(active).clone()

@@ -366,12 +366,14 @@ impl LocalRun {
         pool.tracker.lock().end_pieces(&data, join.is_some())?;
         refuse_stale(pool, &changes);
         let is_joining = pool.tracker.lock().status.phase == Phase::Joining;
-        if let Some(template) = join.filter(|_| is_joining) {
-            let join = || {
-                join_pieces(pool, &data, template)
-                    .map(|has_ended| _ = (!has_ended).then(|| self.end_early(pool)))
-            };
-            pool.supervise(report, join)?;
+        if is_joining && let Some(template) = join {
+            pool.supervise(report, || {
+                let has_ended = join_pieces(pool, &data, template)?;
+                if !has_ended {
+                    self.end_early(pool);
+                }
+                Ok(())
+            })?;
             refuse_stale(pool, &changes);
             data = pool.folder.open_data()?;
         }
@@ -387,16 +389,18 @@ impl LocalRun {
                 .read_pieces()
                 .map(|state| Ok(state?.record))
                 .chain([Ok(data.joined().cloned())]);
-            let list_paths = |record: Option<Record>| {
-                record
-                    .into_iter()
-                    .flat_map(|record| record.files)
-                    .map(|file| file.path)
-                    .collect()
-            };
-            pool.files
-                .observed
-                .note_saved(save, records.map(|record| record.map(list_paths)))?;
+            pool.files.observed.note_saved(
+                save,
+                records.map(|record| {
+                    record.map(|record| {
+                        record
+                            .into_iter()
+                            .flat_map(|record| record.files)
+                            .map(|file| file.path)
+                            .collect()
+                    })
+                }),
+            )?;
             add_saved_origins(pool, &data, save)?;
         }
         let mut memory = pool.memory.lock();
@@ -405,13 +409,8 @@ impl LocalRun {
             .observed
             .settle(pool.start, self.stopped().is_none());
         let newest_start = pool.tracker.lock().newest_start;
-        if let Some(origin) = pool
-            .tracker
-            .lock()
-            .status
-            .origin
-            .as_mut()
-            .filter(|_| newest_start > 0)
+        if newest_start > 0
+            && let Some(origin) = pool.tracker.lock().status.origin.as_mut()
         {
             origin.commit = memory.commits.get(&newest_start).cloned();
         }
@@ -437,7 +436,9 @@ impl LocalRun {
             pool.files
                 .named
                 .settle_folders(&mut pool.memory.lock().shared, data, pool.start)?;
-        pool.add_notes(notes.into_iter().filter(|_| pool.files.has_unobserved()));
+        if pool.files.has_unobserved() {
+            pool.add_notes(notes);
+        }
         let notes = pool.writers.lock().describe_unexplained();
         pool.add_notes(notes);
 
@@ -453,10 +454,11 @@ impl LocalRun {
             ));
         }
 
-        let orphan = self
-            .executor
-            .find_orphan()
-            .filter(|_| !self.executor.is_stopped());
+        let orphan = if self.executor.is_stopped() {
+            None
+        } else {
+            self.executor.find_orphan()
+        };
         let limits = if self.policy.observes() {
             ", and without --no-observe they cannot use setuid programs or debuggers"
         } else {

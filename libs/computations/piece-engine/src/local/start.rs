@@ -107,7 +107,9 @@ impl LocalRun {
         } else {
             0
         };
-        if let Some((killed, data)) = killed.filter(|_| !options.again) {
+        if let Some((killed, data)) = killed
+            && !options.again
+        {
             for state in data.read_pieces() {
                 if let Some(record) = state?.record.filter(|record| record.start == killed) {
                     observed.note_unsettled(&record);
@@ -169,16 +171,17 @@ impl LocalRun {
         if memory.commits.len() > MAX_COMMITS {
             memory.commits.pop_first();
         }
-        let read_own = |name: &str| {
-            let value = self
-                .executor
-                .read_variable(name)
-                .filter(|value| Some(value) != std::env::var_os(name).as_ref())?;
-            Some((name.to_owned(), RawText::from(value)))
-        };
         let known = memory.last_start.list.take().map(|(_, state)| state);
         memory.last_start = StartSettings {
-            variables: list_lookup_variables().filter_map(read_own).collect(),
+            variables: list_lookup_variables()
+                .filter_map(|name| {
+                    let value = self
+                        .executor
+                        .read_variable(name)
+                        .filter(|value| Some(value) != std::env::var_os(name).as_ref())?;
+                    Some((name.to_owned(), RawText::from(value)))
+                })
+                .collect(),
             given: self
                 .description
                 .list_followed_variables()
@@ -280,12 +283,10 @@ impl LocalRun {
             is_growing,
         };
         let mut plan = PlanWriter::create(folder, &head)?;
-        // After a stop, no file is read any more.
-        let find_records = |listed: Result<ListedPiece>| {
-            add_records(listed?, (!self.executor.is_stopped()).then_some(index))
-        };
         planner.decide_all(
-            list.read_pieces(commands.uses_index())?.map(find_records),
+            // After a stop, no file is read any more.
+            list.read_pieces(commands.uses_index())?
+                .map(|listed| add_records(listed?, (!self.executor.is_stopped()).then_some(index))),
             files,
             |listed, decision| {
                 if let Decision::Refresh(record) = &decision {
@@ -305,9 +306,10 @@ impl LocalRun {
         )?;
         files.observed.write_sets()?;
         plan.publish()?;
-        let ((writers, notes), growing) = match is_growing {
-            true => ((planner.open_writers(), vec![]), Some((planner, plan))),
-            false => (planner.finish(commands.uses_index()), None),
+        let ((writers, notes), growing) = if is_growing {
+            ((planner.open_writers(), vec![]), Some((planner, plan)))
+        } else {
+            (planner.finish(commands.uses_index()), None)
         };
         let notes = notes.into_iter().chain(files.list_notes());
         tracker.status.notes.splice(..0, notes);
@@ -359,27 +361,28 @@ impl LocalRun {
 
 /// Returns the files that the pieces inherit open for reading, as after `3<file`. No call of theirs names these.
 fn read_open_files() -> Vec<(u32, Fingerprint)> {
-    let read = |entry: fs::DirEntry| {
-        let number: u32 = entry
-            .file_name()
-            .to_str()?
-            .parse()
-            .ok()
-            .filter(|number| *number > 2)?;
-        let about = fs::read_to_string(format!("/proc/self/fdinfo/{number}")).ok()?;
-        let flags = about.lines().find_map(|line| line.strip_prefix("flags:"))?;
-        let flags = OFlags::from_bits_retain(u32::from_str_radix(flags.trim(), 8).ok()?);
-        if flags.intersects(OFlags::CLOEXEC | OFlags::WRONLY | OFlags::RDWR) {
-            return None;
-        }
-        Some((number, read_path(&entry.path(), None)?))
-    };
     fs::read_dir("/proc/self/fd")
         .into_iter()
         .flatten()
         .flatten()
-        .filter_map(read)
+        .filter_map(read_open_file)
         .collect()
+}
+
+fn read_open_file(entry: fs::DirEntry) -> Option<(u32, Fingerprint)> {
+    let number: u32 = entry
+        .file_name()
+        .to_str()?
+        .parse()
+        .ok()
+        .filter(|number| *number > 2)?;
+    let about = fs::read_to_string(format!("/proc/self/fdinfo/{number}")).ok()?;
+    let flags = about.lines().find_map(|line| line.strip_prefix("flags:"))?;
+    let flags = OFlags::from_bits_retain(u32::from_str_radix(flags.trim(), 8).ok()?);
+    if flags.intersects(OFlags::CLOEXEC | OFlags::WRONLY | OFlags::RDWR) {
+        return None;
+    }
+    Some((number, read_path(&entry.path(), None)?))
 }
 
 /// Returns a time after which the killed start of a run has hardly written a file, in microseconds since 1970.

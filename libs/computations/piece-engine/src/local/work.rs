@@ -236,16 +236,17 @@ impl WorkerThread<'_> {
 
     fn run_batch(&mut self, pieces: &[ListedPiece], paths: &[PiecePaths]) -> Result<()> {
         let own_programs = self.pool.files.named.list_own_programs(&pieces[0]);
-        let subject = match own_programs.is_empty() && self.pool.context.commands.shared().is_some()
-        {
-            true => WatchSubject {
+        let is_shared = own_programs.is_empty() && self.pool.context.commands.shared().is_some();
+        let subject = if is_shared {
+            WatchSubject {
                 owner: None,
                 programs: self.programs,
-            },
-            false => WatchSubject {
+            }
+        } else {
+            WatchSubject {
                 owner: Some(pieces[0].id),
                 programs: &[self.programs, &own_programs].concat(),
-            },
+            }
         };
         let records = match self
             .worker
@@ -264,11 +265,11 @@ impl WorkerThread<'_> {
             }
         };
         let mut records = self.complete_records(pieces, paths, records, &OpenPieces::new());
-        match matches!(self.pool.context.run.work, pieces::Work::Persistent(_))
-            && records[0].is_success()
-        {
-            true => self.held = Some((pieces[0].clone(), records.remove(0))),
-            false => self.pool.end_pieces(pieces, records),
+        let is_persistent = matches!(self.pool.context.run.work, pieces::Work::Persistent(_));
+        if is_persistent && records[0].is_success() {
+            self.held = Some((pieces[0].clone(), records.remove(0)));
+        } else {
+            self.pool.end_pieces(pieces, records);
         }
         Ok(())
     }
@@ -289,37 +290,36 @@ impl WorkerThread<'_> {
             .record_trace(pieces, paths, open, has_failed)
             .map(|observed| share_observation(observed, paths));
         let mut observed = observed.into_iter().flatten().map(Box::new);
-        let complete = |(record, (listed, paths)): (Record, (&ListedPiece, &PiecePaths))| {
-            let observed = observed.next();
-            let record = Record {
-                start: pool.start,
-                edition: pool.edition,
-                environment: Some(pool.files.observed.environment()),
-                began,
-                ended,
-                observed,
-                ..record
-            };
-            if record.is_fully_observed() {
-                return record;
-            }
-            pool.files.note_unobserved();
-            let after = pool
-                .files
-                .named
-                .read_paths(listed, &paths.before, &|seen| self.is_log(seen));
-            let seen = pool.writers.lock().explain_changes(
-                &record,
-                &paths.before,
-                pool.files.hide_ignored(after),
-                &paths.earlier,
-            );
-            Record { seen, ..record }
-        };
         records
             .into_iter()
             .zip(pieces.iter().zip(paths))
-            .map(complete)
+            .map(|(record, (listed, paths))| {
+                let observed = observed.next();
+                let record = Record {
+                    start: pool.start,
+                    edition: pool.edition,
+                    environment: Some(pool.files.observed.environment()),
+                    began,
+                    ended,
+                    observed,
+                    ..record
+                };
+                if record.is_fully_observed() {
+                    return record;
+                }
+                pool.files.note_unobserved();
+                let after = pool
+                    .files
+                    .named
+                    .read_paths(listed, &paths.before, &|seen| self.is_log(seen));
+                let seen = pool.writers.lock().explain_changes(
+                    &record,
+                    &paths.before,
+                    pool.files.hide_ignored(after),
+                    &paths.earlier,
+                );
+                Record { seen, ..record }
+            })
             .collect()
     }
 

@@ -22,22 +22,20 @@ pub(super) fn list_shared_files(call: &CallFiles, places: &Places) -> Vec<RawTex
             .map(|piece| ValueTexts::new(piece, places))
             .collect(),
     );
-    let parse = |entry: &[u8]| {
-        let (count, path) = entry.split_at(memchr::memchr(b' ', entry)?);
-        let count: u64 = std::str::from_utf8(count).ok()?.parse().ok()?;
-        Some((places.shorten(RawText(path[1..].to_vec()).as_path()), count))
-    };
-    let is_own = |(path, _): &(RawText, u64)| {
-        pieces
-            .list_candidates(&path.0)
-            .into_iter()
-            .any(|at| pieces.texts[at].find_form(&path.0).is_some())
-    };
     let (own, foreign): (Vec<_>, Vec<_>) = call
         .listing
         .split(|byte| *byte == 0)
-        .filter_map(parse)
-        .partition(is_own);
+        .filter_map(|entry| {
+            let (count, path) = entry.split_at(memchr::memchr(b' ', entry)?);
+            let count: u64 = std::str::from_utf8(count).ok()?.parse().ok()?;
+            Some((places.shorten(RawText(path[1..].to_vec()).as_path()), count))
+        })
+        .partition(|(path, _)| {
+            pieces
+                .list_candidates(&path.0)
+                .into_iter()
+                .any(|at| pieces.texts[at].find_form(&path.0).is_some())
+        });
     let mut fewest = HashMap::new();
     for (path, count) in &own {
         let least = fewest.entry(path.as_path().extension()).or_insert(*count);

@@ -72,16 +72,10 @@ impl ObservedFiles {
                     continue;
                 }
             };
-            let is_own = || {
-                cause.kind != CauseKind::Tainted
-                    && ValueTexts::new(piece, &self.places)
-                        .find_form(&cause.path.0)
-                        .is_some()
-            };
             if !keeps_shared
                 || cause.is_about_output()
                 || cause.kind == CauseKind::Unrecorded
-                || is_own()
+                || self.is_about_own_file(&cause, piece)
             {
                 return Err(cause);
             }
@@ -100,16 +94,22 @@ impl ObservedFiles {
 
         let is_renewed =
             paths.is_some() || sets != observation.sets || observation.sought_output.is_some();
-        let renew = || Observation {
-            sets,
-            paths: paths.unwrap_or_else(|| observation.paths.clone()),
-            blind_spot: observation.blind_spot.clone(),
-            sought_output: None,
-        };
         Ok(ObservationCheck {
-            renewed: is_renewed.then(renew),
+            renewed: is_renewed.then(|| Observation {
+                sets,
+                paths: paths.unwrap_or_else(|| observation.paths.clone()),
+                blind_spot: observation.blind_spot.clone(),
+                sought_output: None,
+            }),
             kept,
         })
+    }
+
+    fn is_about_own_file(&self, cause: &Cause, piece: &Piece) -> bool {
+        cause.kind != CauseKind::Tainted
+            && ValueTexts::new(piece, &self.places)
+                .find_form(&cause.path.0)
+                .is_some()
     }
 
     /// Notes a finding that makes no piece run again.
@@ -142,27 +142,25 @@ impl ObservedFiles {
             |path| paths.push(path.clone()),
         );
         let memory = &mut *self.checked.lock();
-        let mut describe = |finding: Finding| match finding {
-            Finding::Change(cause) => Some(cause.describe(false)),
-            Finding::NewModule(path) => self
-                .would_import(&path, piece, observation, memory)
-                .then(|| format!("{path} is new")),
-            Finding::LostLog(path) => Some(describe_lost_log(&path)),
-            Finding::Outdated(path, Staleness { cause, .. }) => Some(format!(
-                "{path} is outdated, because {}",
-                cause.describe(false)
-            )),
-            Finding::Remark(_, note) => Some(note.trim_start_matches("warning: ").to_owned()),
-        };
-        let explain = |path: ObservedPath| {
+        let mut explained = vec![];
+        for path in paths {
             let mut findings = vec![];
             self.examine(&path, &mut findings);
-            (
-                path,
-                findings.into_iter().filter_map(&mut describe).collect(),
-            )
-        };
-        paths.into_iter().map(explain).collect()
+            let changes = findings.into_iter().filter_map(|finding| match finding {
+                Finding::Change(cause) => Some(cause.describe(false)),
+                Finding::NewModule(path) => self
+                    .would_import(&path, piece, observation, memory)
+                    .then(|| format!("{path} is new")),
+                Finding::LostLog(path) => Some(describe_lost_log(&path)),
+                Finding::Outdated(path, Staleness { cause, .. }) => Some(format!(
+                    "{path} is outdated, because {}",
+                    cause.describe(false)
+                )),
+                Finding::Remark(_, note) => Some(note.trim_start_matches("warning: ").to_owned()),
+            });
+            explained.push((path, changes.collect()));
+        }
+        explained
     }
 
     /// Returns `None` if a set is lost.

@@ -58,22 +58,21 @@ impl Companions {
 
     /// Returns the piece whose values lead to a path better than those of any other.
     pub fn find_writer(&self, path: &[u8]) -> Option<usize> {
-        let rate = |position: usize| {
-            let form = self.texts[position].find_form(path)?;
-            let length: usize = form
-                .slots
-                .iter()
-                .map(|slot| self.texts[position].text(slot.text).len())
-                .sum();
-            Some((
-                (form.slots.len(), form.shape.len() + length, length),
-                position,
-            ))
-        };
         let mut rated: Vec<_> = self
             .list_candidates(path)
             .into_iter()
-            .filter_map(rate)
+            .filter_map(|position| {
+                let form = self.texts[position].find_form(path)?;
+                let length: usize = form
+                    .slots
+                    .iter()
+                    .map(|slot| self.texts[position].text(slot.text).len())
+                    .sum();
+                Some((
+                    (form.slots.len(), form.shape.len() + length, length),
+                    position,
+                ))
+            })
             .collect();
         rated.sort_unstable();
         let (best, position) = rated.pop()?;

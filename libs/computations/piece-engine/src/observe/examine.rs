@@ -79,14 +79,15 @@ impl Viewer {
 
     /// Calls a function that follows further origins; in a long chain, on another stack.
     pub fn call<T: Send>(self, follow: impl FnOnce() -> T + Send) -> T {
-        match self.depth.is_multiple_of(DEPTH_PER_THREAD) {
-            true => std::thread::scope(|scope| {
+        if self.depth.is_multiple_of(DEPTH_PER_THREAD) {
+            std::thread::scope(|scope| {
                 scope
                     .spawn(follow)
                     .join()
                     .expect("examining does not panic")
-            }),
-            false => follow(),
+            })
+        } else {
+            follow()
         }
     }
 }
@@ -230,8 +231,11 @@ impl ObservedFiles {
         let is_file = about.as_ref().is_some_and(fs::Metadata::is_file);
         let is_folder = about.as_ref().is_some_and(fs::Metadata::is_dir);
         let read = |known: Option<Fingerprint>, limit| {
-            stat.filter(|_| is_file)
-                .map(|stat| self.states.read(path.as_path(), stat, known, limit))
+            if is_file {
+                stat.map(|stat| self.states.read(path.as_path(), stat, known, limit))
+            } else {
+                None
+            }
         };
         let other = if is_folder {
             PathState::FolderExists
@@ -334,8 +338,10 @@ impl ObservedFiles {
         drop(writes);
 
         let is_own = about.is_some_and(|about| self.places.own.is_redirected(&about));
-        let mut is_later_work =
-            || self.is_later_work(viewer, observed, now.fingerprint(), findings);
-        (!is_excused && !is_refreshed && !is_own && !is_later_work()).then_some((kind, now))
+        if is_excused || is_refreshed || is_own {
+            return None;
+        }
+        let is_later_work = self.is_later_work(viewer, observed, now.fingerprint(), findings);
+        (!is_later_work).then_some((kind, now))
     }
 }

@@ -88,7 +88,10 @@ impl LedPaths {
             path.1,
             PathState::Program(_) | PathState::Variable(_) | PathState::System(_)
         );
-        let Some(PathForm { shape, slots }) = texts.find_form(&path.0.0).filter(|_| is_file) else {
+        if !is_file {
+            return false;
+        }
+        let Some(PathForm { shape, slots }) = texts.find_form(&path.0.0) else {
             return false;
         };
         let position = self
@@ -131,8 +134,11 @@ impl LedPaths {
             .filter(|path| path.0.0.iter().any(u8::is_ascii_digit))
             .filter_map(hash_form)
             .collect();
+        if forms.is_empty() {
+            return vec![];
+        }
         let mut shared = vec![];
-        for family in self.families.iter_mut().filter(|_| !forms.is_empty()) {
+        for family in &mut self.families {
             if family
                 .members
                 .last()

@@ -56,18 +56,17 @@ impl LinkReader {
     }
 
     fn follow(&self, path: &Path, remaining: usize) -> Links {
-        let Some(folder) = path.parent().filter(|_| remaining > 0) else {
+        if remaining == 0 {
+            return Links::default();
+        }
+        let Some(folder) = path.parent() else {
             return Links::default();
         };
         let above = self.recall(folder, remaining);
-        let read = || {
-            Some((
-                fs::read_link(path).ok()?,
-                fs::canonicalize(folder).ok()?,
-                path.file_name()?,
-            ))
+        let Ok(target) = fs::read_link(path) else {
+            return above;
         };
-        let Some((target, real_folder, name)) = read() else {
+        let (Ok(real_folder), Some(name)) = (fs::canonicalize(folder), path.file_name()) else {
             return above;
         };
         let own = (real_folder.join(name), hash_target(&target));

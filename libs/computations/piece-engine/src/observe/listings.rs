@@ -55,12 +55,13 @@ impl<'f> ListedFolders<'f> {
 
     /// Returns the set with the entries of a folder, or with its modules.
     pub fn find_names(&mut self, folder: &Path, name: &RawText, wants_modules: bool) -> SetId {
-        let list = || ListedFolder {
-            entries: FolderEntry::list(folder),
-            sets: [None; 2],
-        };
         let ListedFolder { entries, sets } =
-            self.folders.entry(folder.to_owned()).or_insert_with(list);
+            self.folders
+                .entry(folder.to_owned())
+                .or_insert_with(|| ListedFolder {
+                    entries: FolderEntry::list(folder),
+                    sets: [None; 2],
+                });
         *sets[usize::from(wants_modules)].get_or_insert_with(|| {
             let names = if wants_modules {
                 list_modules(folder, entries)

@@ -78,8 +78,9 @@ pub(super) struct Lookups {
 
 impl Lookups {
     pub fn new(read_variable: &dyn Fn(&str) -> Option<OsString>, key: VariableKey) -> Self {
-        let read = |name| Some((name, read_variable(name).filter(|value| !value.is_empty())?));
-        let variables: BTreeMap<_, _> = list_lookup_variables().filter_map(read).collect();
+        let variables: BTreeMap<_, _> = list_lookup_variables()
+            .filter_map(|name| Some((name, read_variable(name).filter(|value| !value.is_empty())?)))
+            .collect();
         let first = variables
             .get("PATH")
             .and_then(|path| std::env::split_paths(path).next())
@@ -108,24 +109,23 @@ impl Lookups {
 
     /// Returns the program that `PATH` leads to. Its own link stays, because that selects a virtual environment.
     pub fn locate_program(&self, name: &RawText, places: &Places) -> Option<RawText> {
-        let search = || {
-            let folders = self
-                .variables
-                .get("PATH")
-                .map(|path| path.as_encoded_bytes())
-                .unwrap_or_default();
-            let found = search_program(name.as_path(), folders)?;
-            let path = fs::canonicalize(found.parent()?).ok()?.join(name.as_path());
-            Some(if places.is_in_state(&path) {
-                "the packages of the run".into()
-            } else {
-                places.shorten(&path)
-            })
-        };
         self.programs
             .lock()
             .entry(name.clone())
-            .or_insert_with(search)
+            .or_insert_with(|| {
+                let folders = self
+                    .variables
+                    .get("PATH")
+                    .map(|path| path.as_encoded_bytes())
+                    .unwrap_or_default();
+                let found = search_program(name.as_path(), folders)?;
+                let path = fs::canonicalize(found.parent()?).ok()?.join(name.as_path());
+                Some(if places.is_in_state(&path) {
+                    "the packages of the run".into()
+                } else {
+                    places.shorten(&path)
+                })
+            })
             .clone()
     }
 
@@ -146,10 +146,14 @@ impl Lookups {
     ) -> Option<u64> {
         let name = list_lookup_variables().find(|own| own.as_bytes() == name.0)?;
         let now = self.hash_variable(name, places);
-        let hash_without_key =
-            |value: &OsString| hash_value(&places.remove_working_folder(value.as_encoded_bytes()));
-        (now != recorded && self.variables.get(name).map(hash_without_key) != Some(recorded))
-            .then_some(now)
+        if now == recorded {
+            return None;
+        }
+        let without_key = self
+            .variables
+            .get(name)
+            .map(|value| hash_value(&places.remove_working_folder(value.as_encoded_bytes())));
+        (without_key != Some(recorded)).then_some(now)
     }
 
     /// Returns the variables by which a program finds modules.
@@ -176,38 +180,40 @@ impl Lookups {
     /// Returns the library that `LD_LIBRARY_PATH` leads to.
     pub fn locate_library(&self, name: &RawText, places: &Places) -> Option<RawText> {
         let folders = self.variables.get(LIBRARY_VARIABLE)?;
-        let search = || {
-            let locate = |folder: PathBuf| fs::canonicalize(folder.join(name.as_path())).ok();
-            std::env::split_paths(folders)
-                .find_map(locate)
-                .map(|path| places.shorten(&path))
-        };
         self.libraries
             .lock()
             .entry(name.clone())
-            .or_insert_with(search)
+            .or_insert_with(|| {
+                std::env::split_paths(folders)
+                    .find_map(|folder| fs::canonicalize(folder.join(name.as_path())).ok())
+                    .map(|path| places.shorten(&path))
+            })
             .clone()
     }
 
     pub fn read_head(&self, program: &Path, stamp: u64) -> ProgramHead {
-        let read = || {
-            let mut head = vec![];
-            // A program that may only be executed has no line that an interpreter could read.
-            let _ =
-                File::open(program).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
-            let line = head
-                .strip_prefix(b"#!")
-                .and_then(|rest| rest.split(|byte| *byte == b'\n').next());
-            let word = line.and_then(|line| {
-                line.split(u8::is_ascii_whitespace)
-                    .find(|word| !word.is_empty())
-            });
-            let interpreter = word.map(|word| RawText(word.to_vec()).as_path().to_owned());
-            ProgramHead {
-                interpreter,
-                is_foreign: head.starts_with(b"\x7fELF\x01"),
-            }
-        };
-        self.heads.lock().entry(stamp).or_insert_with(read).clone()
+        self.heads
+            .lock()
+            .entry(stamp)
+            .or_insert_with(|| read_program_head(program))
+            .clone()
+    }
+}
+
+fn read_program_head(program: &Path) -> ProgramHead {
+    let mut head = vec![];
+    // A program that may only be executed has no line that an interpreter could read.
+    let _ = File::open(program).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+    let line = head
+        .strip_prefix(b"#!")
+        .and_then(|rest| rest.split(|byte| *byte == b'\n').next());
+    let word = line.and_then(|line| {
+        line.split(u8::is_ascii_whitespace)
+            .find(|word| !word.is_empty())
+    });
+    let interpreter = word.map(|word| RawText(word.to_vec()).as_path().to_owned());
+    ProgramHead {
+        interpreter,
+        is_foreign: head.starts_with(b"\x7fELF\x01"),
     }
 }

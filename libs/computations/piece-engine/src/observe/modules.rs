@@ -41,19 +41,18 @@ const MAX_SETTING_BYTES: u64 = 64 << 10;
 
 /// Returns the sorted names of the modules and packages in a folder, and of the files `.pth`.
 pub(super) fn list_modules(folder: &Path, entries: &[FolderEntry]) -> Vec<RawText> {
-    let is_module = |entry: &&FolderEntry| {
-        [&b".py"[..], b".so", b".pth"]
-            .iter()
-            .any(|ending| entry.name.ends_with(ending))
-            || (!entry.is_file
-                && folder
-                    .join(RawText(entry.name.clone()).as_path())
-                    .join("__init__.py")
-                    .exists())
-    };
     let mut names: Vec<RawText> = entries
         .iter()
-        .filter(is_module)
+        .filter(|entry| {
+            [&b".py"[..], b".so", b".pth"]
+                .iter()
+                .any(|ending| entry.name.ends_with(ending))
+                || (!entry.is_file
+                    && folder
+                        .join(RawText(entry.name.clone()).as_path())
+                        .join("__init__.py")
+                        .exists())
+        })
         .map(|entry| RawText(entry.name.clone()))
         .collect();
     names.sort_unstable();
@@ -157,14 +156,15 @@ impl ImportedNames {
     pub fn would_import(&self, module: &Path) -> bool {
         let file_name = module.file_name().unwrap_or_default().to_string_lossy();
         let name = file_name.split('.').next().unwrap_or_default();
-        let is_in_package = || module.with_file_name("__init__.py").exists();
-        let names_it = |path: &PathBuf| split_words(&read_text(path)).any(|word| word == name);
         self.is_computed
             || file_name.ends_with(".pth")
             || ["__init__", "sitecustomize", "usercustomize"].contains(&name)
             || self.top.contains(name)
-            || (self.inner.contains(name) && is_in_package())
-            || self.settings.iter().any(names_it)
+            || (self.inner.contains(name) && module.with_file_name("__init__.py").exists())
+            || self
+                .settings
+                .iter()
+                .any(|path| split_words(&read_text(path)).any(|word| word == name))
     }
 }
 

@@ -227,28 +227,32 @@ impl Origins {
             .chain(folder.list_neighbors(&working_folders))
             .collect();
         let mut index = Index::default();
-        let open = |(run, folder): (usize, RunFolder)| {
-            let log = OriginLog::open(&folder, |offset, head| {
-                index.add(
-                    run,
-                    offset,
-                    identify_execution(head.start, head.kept_changes),
-                    &head.files,
-                    &places,
-                );
-            });
-            let description = describe(&folder);
-            FolderRun {
-                name: description.name,
-                start: description.start,
-                folder,
-                log: log.into(),
-                sets: OnceLock::new(),
-                pieces: OnceLock::new(),
-            }
-        };
         // The own run comes last, because this start adds to it.
-        let mut runs: Vec<FolderRun> = folders.into_iter().enumerate().rev().map(open).collect();
+        let mut runs: Vec<FolderRun> = folders
+            .into_iter()
+            .enumerate()
+            .rev()
+            .map(|(run, folder)| {
+                let log = OriginLog::open(&folder, |offset, head| {
+                    index.add(
+                        run,
+                        offset,
+                        identify_execution(head.start, head.kept_changes),
+                        &head.files,
+                        &places,
+                    );
+                });
+                let description = describe(&folder);
+                FolderRun {
+                    name: description.name,
+                    start: description.start,
+                    folder,
+                    log: log.into(),
+                    sets: OnceLock::new(),
+                    pieces: OnceLock::new(),
+                }
+            })
+            .collect();
         runs.reverse();
         Self {
             places,
@@ -282,15 +286,14 @@ impl Origins {
 
     fn is_listed(&self, version: &Version) -> bool {
         let run = &self.runs[version.run];
-        let read = || {
-            let plan = Plan::open(&run.folder).ok()?;
-            let numbers = plan
-                .read_pieces()
-                .map(|planned| Some(planned.ok()?.listed.id.to_number()));
-            numbers.chain([Some(PieceId::JOIN.to_number())]).collect()
-        };
         run.pieces
-            .get_or_init(read)
+            .get_or_init(|| {
+                let plan = Plan::open(&run.folder).ok()?;
+                let numbers = plan
+                    .read_pieces()
+                    .map(|planned| Some(planned.ok()?.listed.id.to_number()));
+                numbers.chain([Some(PieceId::JOIN.to_number())]).collect()
+            })
             .as_ref()
             .is_none_or(|pieces| pieces.contains(&version.origin.piece))
     }
@@ -372,24 +375,22 @@ impl Origins {
         if index.decoded.len() > MAX_DECODED {
             index.decoded.clear();
         }
-        let decode = |Place {
-                          run,
-                          offset,
-                          position,
-                          ..
-                      }| {
-            let run = run as usize;
-            let known = index.decoded.get(&(run, offset)).cloned();
-            let origin = known.or_else(|| self.runs[run].log.lock().read(offset).map(Arc::new))?;
-            index.decoded.insert((run, offset), Arc::clone(&origin));
-            Some(Version {
-                run,
-                offset,
-                origin,
-                position: position as usize,
+        let mut versions: Vec<Version> = places
+            .into_iter()
+            .filter_map(|place| {
+                let (run, offset) = (place.run as usize, place.offset);
+                let known = index.decoded.get(&(run, offset)).cloned();
+                let origin =
+                    known.or_else(|| self.runs[run].log.lock().read(offset).map(Arc::new))?;
+                index.decoded.insert((run, offset), Arc::clone(&origin));
+                Some(Version {
+                    run,
+                    offset,
+                    origin,
+                    position: place.position as usize,
+                })
             })
-        };
-        let mut versions: Vec<Version> = places.into_iter().filter_map(decode).collect();
+            .collect();
         versions.sort_by_key(|version| std::cmp::Reverse(version.origin.ended));
         versions
     }
@@ -419,10 +420,6 @@ impl Origins {
 
     /// Returns the version that a file is now. Its path may lead there through links.
     pub fn find_current(&self, path: &RawText, now: Fingerprint) -> Option<Version> {
-        let is_same_file = |version: &Version| {
-            let resolve = |path: &RawText| std::fs::canonicalize(path.as_path()).ok();
-            version.matches(now) && resolve(path) == resolve(&version.file().path)
-        };
         let named = self
             .list_versions(path)
             .into_iter()
@@ -430,7 +427,10 @@ impl Origins {
         named.or_else(|| {
             self.list_by_key(hash_stamp(now.stamp))
                 .into_iter()
-                .find(is_same_file)
+                .find(|version| {
+                    let resolve = |path: &RawText| std::fs::canonicalize(path.as_path()).ok();
+                    version.matches(now) && resolve(path) == resolve(&version.file().path)
+                })
         })
     }
 
@@ -447,11 +447,9 @@ impl Origins {
             .as_path()
             .ancestors()
             .filter_map(|path| self.list_versions(&path.into()).into_iter().next());
-        let concerns_path =
-            |version: &Version| version.file().kind.state().is_none() || self.is_of(version, path);
         // Of equal ones, that of the path itself.
         let latest = latest
-            .filter(concerns_path)
+            .filter(|version| version.file().kind.state().is_none() || self.is_of(version, path))
             .min_by_key(|version| std::cmp::Reverse(version.origin.ended))?;
         latest.file().kind.state().is_none().then_some(latest)
     }
@@ -463,10 +461,9 @@ impl Origins {
     /// Returns true if a piece has missed a file after this time. A run other than that of the file's editor fails for it, and asks
     /// again at each start until it has the file.
     fn is_wanted(&self, path: &RawText, since: u64, editor: usize) -> bool {
-        let marks = |path: &RawText| self.list_by_key(self.hash_path(Key::Wanted, path));
         [path, &locate_parent(path)]
             .into_iter()
-            .flat_map(marks)
+            .flat_map(|path| self.list_by_key(self.hash_path(Key::Wanted, path)))
             .filter(|mark| mark.run == editor || mark.origin.start == self.runs[mark.run].start)
             .any(|mark| mark.origin.ended > since)
     }

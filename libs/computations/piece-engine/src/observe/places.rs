@@ -175,22 +175,26 @@ fn is_cache_name(name: &[u8]) -> bool {
 }
 
 fn is_system(path: &[u8]) -> bool {
-    let is_library = |rest: &[u8]| {
-        let mut names = rest.split(|byte| *byte == b'/');
-        let first = names.next().unwrap_or_default();
-        let second = names.next();
-        // Debian has them in a folder such as `x86_64-linux-gnu`, next to the packages of some languages.
-        let is_architecture = memchr::memmem::find(first, b"-linux-").is_some();
-        let is_package = second.is_some_and(|name| name.starts_with(b"perl") || name == b"ruby");
-        (is_architecture && !is_package)
-            || (second.is_none() && memchr::memmem::find(first, b".so").is_some())
-    };
-    LIBRARY_FOLDERS
-        .iter()
-        .any(|folder| path.strip_prefix(folder.as_bytes()).is_some_and(is_library))
+    let is_library = LIBRARY_FOLDERS.iter().any(|folder| {
+        path.strip_prefix(folder.as_bytes())
+            .is_some_and(is_system_library)
+    });
+    is_library
         || SYSTEM_DATA
             .iter()
             .any(|start| path.starts_with(start.as_bytes()))
+}
+
+/// Takes the part of a path that follows one of the library folders.
+fn is_system_library(rest: &[u8]) -> bool {
+    let mut names = rest.split(|byte| *byte == b'/');
+    let first = names.next().unwrap_or_default();
+    let second = names.next();
+    // Debian has them in a folder such as `x86_64-linux-gnu`, next to the packages of some languages.
+    let is_architecture = memchr::memmem::find(first, b"-linux-").is_some();
+    let is_package = second.is_some_and(|name| name.starts_with(b"perl") || name == b"ruby");
+    (is_architecture && !is_package)
+        || (second.is_none() && memchr::memmem::find(first, b".so").is_some())
 }
 
 impl Places {
@@ -265,9 +269,10 @@ impl Places {
 
     /// Returns the one form that a path of records has, wherever it was named from.
     pub fn normalize<'p>(&self, path: &'p RawText) -> Cow<'p, RawText> {
-        match path.0.starts_with(b"..") {
-            true => Cow::Owned(self.shorten(&self.locate(path.as_path()))),
-            false => Cow::Borrowed(path),
+        if path.0.starts_with(b"..") {
+            Cow::Owned(self.shorten(&self.locate(path.as_path())))
+        } else {
+            Cow::Borrowed(path)
         }
     }
 
@@ -298,10 +303,12 @@ impl Places {
 
     /// Returns a text without the working folder.
     pub fn remove_working_folder(&self, text: &[u8]) -> String {
-        let remove = |text: String, folder: &PathBuf| text.replace(&*folder.to_string_lossy(), ".");
         self.list_working_folders()
             .filter(|folder| *folder != "/")
-            .fold(String::from_utf8_lossy(text).into_owned(), remove)
+            .fold(
+                String::from_utf8_lossy(text).into_owned(),
+                |text, folder| text.replace(&*folder.to_string_lossy(), "."),
+            )
     }
 
     /// Returns true for the working folder and those above it, which a move renames.
@@ -319,13 +326,12 @@ impl Places {
 
     /// Returns an absolute path without the folders that it shares with the project. Their names say nothing about it.
     fn strip_common_folders<'p>(&self, path: &'p Path) -> &'p [u8] {
-        let below = || {
-            self.here
-                .ancestors()
-                .find_map(|folder| strip_folder(path, folder))
-        };
         self.strip_working_folder(path)
-            .or_else(below)
+            .or_else(|| {
+                self.here
+                    .ancestors()
+                    .find_map(|folder| strip_folder(path, folder))
+            })
             .unwrap_or(path.as_os_str().as_encoded_bytes())
     }
 
@@ -351,12 +357,8 @@ impl Places {
                 .iter()
                 .any(|start| bytes.starts_with(start.as_bytes()));
         // Other programs keep compiled code next to Python's bytecode, and it may be made from any file.
-        let is_compiled = || {
-            let name = names().next_back().unwrap_or_default();
-            names().rev().nth(1) == Some(b"__pycache__")
-                && memchr::memmem::find(name, b".pyc").is_none()
-        };
-        let is_incidental = names().any(|name| INCIDENTAL_NAMES.contains(&name)) && !is_compiled();
+        let is_incidental =
+            names().any(|name| INCIDENTAL_NAMES.contains(&name)) && !is_next_to_bytecode(rest);
         if is_machine || self.is_in_state(path) || is_incidental {
             PathClass::Incidental
         } else if is_foreign && is_system(bytes) {
@@ -376,28 +378,7 @@ impl Places {
 
     /// Recognizes temporary files and caches among written files. `is_created` is true for folders that the piece created.
     pub fn find_scratch(&self, path: &Path, is_created: impl Fn(&Path) -> bool) -> Option<Scratch> {
-        let is_inside = self.strip_working_folder(path).is_some();
-        let classify = |folder: &PathBuf| {
-            let top = folder.join(
-                path.strip_prefix(folder)
-                    .ok()?
-                    .iter()
-                    .next()
-                    .unwrap_or_default(),
-            );
-            // A project and its neighbors may be in a temporary folder, too.
-            let has_project = self.here.starts_with(folder);
-            let is_common = has_project
-                || TEMPORARY_FOLDERS
-                    .iter()
-                    .any(|common| folder == Path::new(common));
-            match top == path || is_created(&top) {
-                _ if has_project && is_inside => None,
-                true => Some(Scratch::Temporary),
-                false => (!is_common).then_some(Scratch::Stored),
-            }
-        };
-        let is_setting = |home: &PathBuf| {
+        let is_setting = self.home.iter().any(|home| {
             let first = path
                 .strip_prefix(home)
                 .ok()
@@ -405,9 +386,28 @@ impl Places {
             first.is_some_and(|name| {
                 name.as_encoded_bytes().starts_with(b".") && !self.here.starts_with(home.join(name))
             })
-        };
-        let setting = self.home.iter().any(is_setting).then_some(Scratch::Setting);
-        setting.or_else(|| self.temporary.iter().find_map(classify))
+        });
+        if is_setting {
+            return Some(Scratch::Setting);
+        }
+        let is_inside = self.strip_working_folder(path).is_some();
+        self.temporary.iter().find_map(|folder| {
+            let below = path.strip_prefix(folder).ok()?;
+            let top = folder.join(below.iter().next().unwrap_or_default());
+            // A project and its neighbors may be in a temporary folder, too.
+            let has_project = self.here.starts_with(folder);
+            let is_common = has_project
+                || TEMPORARY_FOLDERS
+                    .iter()
+                    .any(|common| folder == Path::new(common));
+            if has_project && is_inside {
+                None
+            } else if top == path || is_created(&top) {
+                Some(Scratch::Temporary)
+            } else {
+                (!is_common).then_some(Scratch::Stored)
+            }
+        })
     }
 
     /// Returns true for a folder such as `/tmp` itself.
@@ -438,15 +438,21 @@ impl Places {
         let absolute = self.locate(path);
         let relative = self.shorten_relative(&absolute);
         // A name alone must not match the folders above the project.
-        let is_match = |pattern: &PathPattern| {
+        patterns.iter().any(|pattern| {
             pattern.matches(if pattern.is_absolute() {
                 &absolute
             } else {
                 relative.as_path()
             })
-        };
-        patterns.iter().any(is_match)
+        })
     }
+}
+
+/// Whether the file is in `__pycache__` without being bytecode.
+fn is_next_to_bytecode(path: &[u8]) -> bool {
+    let mut names = path.rsplit(|byte| *byte == b'/');
+    let name = names.next().unwrap_or_default();
+    names.next() == Some(b"__pycache__") && memchr::memmem::find(name, b".pyc").is_none()
 }
 
 /// Parses the values of `--ignore`.

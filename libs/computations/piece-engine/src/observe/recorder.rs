@@ -148,10 +148,11 @@ impl<'f> Recorder<'f> {
         }
         // The file of `--each` counts even if only its name was used.
         for seen in &piece.own_files {
-            let is_seen = |ObservedPath(path, state): &ObservedPath| {
+            let Some(state) = seen.state else { continue };
+            let is_seen = paths.iter().any(|ObservedPath(path, state)| {
                 !matches!(state, PathState::FileExists | PathState::Link(_)) && *path == seen.path
-            };
-            if let Some(state) = seen.state.filter(|_| !paths.iter().any(is_seen)) {
+            });
+            if !is_seen {
                 paths.push(ObservedPath(seen.path.clone(), PathState::Read(state)));
             }
         }
@@ -177,16 +178,14 @@ impl<'f> Recorder<'f> {
         piece: &RecordedPiece<'_>,
         written: &[WrittenFile],
     ) -> Option<RawText> {
-        let is_sought = |file: &&WrittenFile| {
-            file.is_sought
-                && matches!(file.kind, VersionKind::Output(_))
-                && self.files.places.is_in_working_folder(&file.path)
-        };
-        let is_named = |file: &&WrittenFile| piece.named.iter().any(|seen| seen.path == file.path);
         written
             .iter()
-            .filter(is_sought)
-            .min_by_key(is_named)
+            .filter(|file| {
+                file.is_sought
+                    && matches!(file.kind, VersionKind::Output(_))
+                    && self.files.places.is_in_working_folder(&file.path)
+            })
+            .min_by_key(|file| piece.named.iter().any(|seen| seen.path == file.path))
             .map(|file| file.path.clone())
     }
 
@@ -235,7 +234,10 @@ impl<'f> Recorder<'f> {
 
     /// Takes the outputs that belong to no known piece for logs.
     fn turn_into_logs(&self, paths: &mut [ObservedPath], unclaimed: &HashSet<RawText>) {
-        for ObservedPath(path, state) in paths.iter_mut().filter(|_| !unclaimed.is_empty()) {
+        if unclaimed.is_empty() {
+            return;
+        }
+        for ObservedPath(path, state) in paths {
             let absolute = self.files.places.locate(path.as_path());
             if matches!(state, PathState::Output(_))
                 && unclaimed.contains(&self.files.places.shorten(&absolute))
@@ -272,7 +274,6 @@ impl<'f> Recorder<'f> {
             .map(|seen| seen.path.as_path())
             .filter(|path| path.starts_with(".."));
         let named_above: Vec<PathBuf> = above.map(|path| files.places.locate(path)).collect();
-        let find_patterns = |folder: &RawText| select_patterns(&(piece.list_patterns)(), folder);
         let texts = LazyCell::new(|| ValueTexts::new(&piece.listed.piece, &files.places));
         let has_value = &|path: &RawText| texts.find_form(&path.0).is_some();
         let mut found = UseReader {
@@ -281,7 +282,7 @@ impl<'f> Recorder<'f> {
             owner,
             named: &named,
             named_above: &named_above,
-            find_patterns: &find_patterns,
+            find_patterns: &|folder| select_patterns(&(piece.list_patterns)(), folder),
             folders: &mut self.listed,
             has_value,
             has_secret: &|path| (piece.finds_secret)(&path.0),
@@ -361,14 +362,13 @@ impl<'f> Recorder<'f> {
             files.add_bytecode(&execution, &path, state, source);
         }
         if !found.written.is_empty() || !found.wanted.is_empty() {
-            let kept = self.kept.as_ref().filter(|_| owner == TraceOwner::Resident);
-            files.add_origin(
-                &execution,
-                found,
-                kept.map(|kept| kept.select(files, &piece.listed.piece))
-                    .unwrap_or_default(),
-                number,
-            );
+            let kept = match &self.kept {
+                Some(kept) if owner == TraceOwner::Resident => {
+                    kept.select(files, &piece.listed.piece)
+                }
+                _ => Observation::default(),
+            };
+            files.add_origin(&execution, found, kept, number);
         }
         // The next start fails as long as such a file is outdated.
         for (path, order) in std::mem::take(&mut found.continued) {
@@ -409,11 +409,9 @@ fn select_patterns(patterns: &[RawText], folder: &RawText) -> Vec<RawText> {
             own.next()
                 .is_some_and(|part| pieces::pattern::matches_part(part, name.as_encoded_bytes()))
         });
-        parts.extend(
-            own.next()
-                .filter(|_| leads_here)
-                .map(|part| RawText(part.to_vec())),
-        );
+        if leads_here && let Some(part) = own.next() {
+            parts.push(RawText(part.to_vec()));
+        }
     }
     parts
 }

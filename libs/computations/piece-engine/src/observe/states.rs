@@ -36,11 +36,10 @@ impl StateReader {
     ) -> Fingerprint {
         let stamp = stamp_file(stat);
         // Other pieces must not get a fingerprint that has only the attributes.
-        let is_private = |known: &Fingerprint| {
-            known.bytes < MIN_SHARED_BYTES || *known == describe_attributes(stat)
-        };
-        if let Some(known) =
-            known.filter(|known| known.stamp == stamp && !known.is_recent && is_private(known))
+        if let Some(known) = known
+            && known.stamp == stamp
+            && !known.is_recent
+            && (known.bytes < MIN_SHARED_BYTES || known == describe_attributes(stat))
         {
             return known;
         }

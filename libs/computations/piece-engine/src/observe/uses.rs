@@ -129,12 +129,12 @@ impl<'t> Neighbors<'t> {
                 .filter(move |used| is_wanted(used))
                 .map(|used| &*used.path)
         };
-        let is_relative_folder = |used: &FileUse| {
-            used.is_relative && used.found.is_some_and(|stat| stat.kind == FileKind::Folder)
-        };
         Self {
             parents,
-            relative_folders: select(is_relative_folder).collect(),
+            relative_folders: select(|used| {
+                used.is_relative && used.found.is_some_and(|stat| stat.kind == FileKind::Folder)
+            })
+            .collect(),
             created_folders: select(|used| {
                 used.before.is_none() && used.has_any(&[Access::MakeFolder])
             })
@@ -202,14 +202,12 @@ impl UseReader<'_, '_> {
             .filter(|used| used.has_any(&[Access::List, Access::Expand]));
         let listed: HashSet<&OsStr> = listed.map(|used| used.path.as_os_str()).collect();
         let is_surveyed = |used: &FileUse| {
-            let is_listed = || {
-                used.path
-                    .parent()
-                    .is_some_and(|folder| listed.contains(folder.as_os_str()))
-            };
             used.has_only(Access::Stat)
                 && used.found.is_some_and(|stat| stat.kind == FileKind::File)
-                && is_listed()
+                && used
+                    .path
+                    .parent()
+                    .is_some_and(|folder| listed.contains(folder.as_os_str()))
         };
         let is_survey = !listed.is_empty()
             && uses
@@ -257,10 +255,7 @@ impl UseReader<'_, '_> {
         let may_search =
             used.has_any(&[Access::Run, Access::Stat, Access::Probe, Access::ProbeRun])
                 && !used.has_any(&WRITES);
-        if let Some(name) = lookups
-            .find_searched_name(&used.path)
-            .filter(|_| may_search)
-        {
+        if may_search && let Some(name) = lookups.find_searched_name(&used.path) {
             let program = lookups.locate_program(&name, places);
             self.add(name, PathState::Program(program));
         }
@@ -273,10 +268,11 @@ impl UseReader<'_, '_> {
             self.add(name, PathState::Library(library));
         }
         let mut variables: Vec<&str> = vec![];
-        let mut next = used
-            .found
-            .filter(|_| used.has_any(&[Access::Run]))
-            .map(|stat| (used.path.clone(), stat));
+        let mut next = if used.has_any(&[Access::Run]) {
+            used.found.map(|stat| (used.path.clone(), stat))
+        } else {
+            None
+        };
         for _ in 0..=MAX_INTERPRETERS {
             let Some((program, stat)) = next.take().filter(|(_, stat)| stat.kind == FileKind::File)
             else {

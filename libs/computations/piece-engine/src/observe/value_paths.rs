@@ -42,20 +42,19 @@ impl ValueTexts {
     }
 
     pub fn from_values(piece: &Piece, shorten: impl Fn(&std::path::Path) -> RawText) -> Self {
-        let list_forms = |text: RawText| {
-            let path = shorten(&remove_dots(text.as_path()));
-            let parts = [path.as_path().file_name(), path.as_path().file_stem()];
-            let [name, stem] =
-                parts.map(|part| part.unwrap_or_default().as_encoded_bytes().to_vec());
-            [path.0, name, stem]
-        };
         Self(
             piece
                 .0
                 .iter()
                 .flat_map(list_texts)
                 .take(piece.0.len() + MAX_JSON_TEXTS)
-                .flat_map(list_forms)
+                .flat_map(|text| {
+                    let path = shorten(&remove_dots(text.as_path()));
+                    let parts = [path.as_path().file_name(), path.as_path().file_stem()];
+                    let [name, stem] =
+                        parts.map(|part| part.unwrap_or_default().as_encoded_bytes().to_vec());
+                    [path.0, name, stem]
+                })
                 .collect(),
         )
     }
@@ -82,11 +81,6 @@ impl ValueTexts {
         let mut places: Vec<(usize, usize, usize)> = vec![];
         for position in order {
             let text = &self.0[position];
-            let is_free = |begin: &usize| {
-                places
-                    .iter()
-                    .all(|(from, to, _)| begin + text.len() <= *from || begin >= to)
-            };
             // A number may have zeros in front.
             let is_number = text.iter().all(u8::is_ascii_digit);
             let widen = |begin: usize| {
@@ -97,14 +91,19 @@ impl ValueTexts {
                         .take_while(|byte| is_number && **byte == b'0')
                         .count()
             };
-            let is_word = |begin: &usize| {
-                let is_whole = *begin == 0 && (!is_module || text.len() == path.len());
-                is_word_at(path, widen(*begin), text.len() + begin - widen(*begin))
-                    && (is_whole || !(is_installed || is_module))
-            };
             let is_new_value = places.iter().all(|(.., other)| other / 3 != position / 3);
-            let found = memchr::memmem::rfind_iter(path, text)
-                .find(|begin| is_new_value && is_word(begin) && is_free(begin));
+            if !is_new_value {
+                continue;
+            }
+            let found = memchr::memmem::rfind_iter(path, text).find(|&begin| {
+                let is_whole = begin == 0 && (!is_module || text.len() == path.len());
+                let is_word = is_word_at(path, widen(begin), text.len() + begin - widen(begin))
+                    && (is_whole || !(is_installed || is_module));
+                let is_free = places
+                    .iter()
+                    .all(|(from, to, _)| begin + text.len() <= *from || begin >= *to);
+                is_word && is_free
+            });
             places.extend(found.map(|begin| (widen(begin), begin + text.len(), position)));
         }
         places.sort_unstable();
@@ -139,12 +138,13 @@ impl ValueTexts {
 
 /// Leaves out the names of folders such as `17` and `3f`, over which many files of one kind are spread.
 fn hide_shards(text: &[u8]) -> Vec<u8> {
-    let is_shard = |part: &&[u8]| {
-        part.strip_suffix(b"/")
-            .is_some_and(|name| name.iter().all(u8::is_ascii_hexdigit))
-    };
     text.split_inclusive(|byte| *byte == b'/')
-        .flat_map(|part| if is_shard(&part) { b"/" } else { part })
+        .flat_map(|part| {
+            let is_shard = part
+                .strip_suffix(b"/")
+                .is_some_and(|name| name.iter().all(u8::is_ascii_hexdigit));
+            if is_shard { b"/" } else { part }
+        })
         .copied()
         .collect()
 }

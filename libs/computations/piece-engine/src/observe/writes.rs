@@ -223,7 +223,9 @@ impl Writes {
             _ => None,
         };
         let differs = content.is_some() && users.content.is_some() && users.content != content;
-        users.content = users.content.or(content.filter(|_| !state.is_write()));
+        if !state.is_write() {
+            users.content = users.content.or(content);
+        }
         if (differs || *state == PathState::Disturbed) && self.changed.len() < MAX_NOTED_PATHS {
             self.changed.insert(path.clone());
         }
@@ -293,40 +295,31 @@ impl Writes {
 
     /// Returns the files that have changed during this start, after a piece had read them.
     pub fn list_changed(&self) -> Vec<RawText> {
-        let is_temporary = |path: &RawText| {
-            self.users
+        let changed = self.changed.iter().filter(|path| {
+            let is_temporary = self
+                .users
                 .get(&identify(path))
-                .is_some_and(|users| users.is_temporary)
-        };
-        let is_outdated = |path: &&RawText| {
+                .is_some_and(|users| users.is_temporary);
+            self.find_log(path).is_none() && !is_temporary && !self.memory.refreshes.contains(path)
+        });
+        let outdated = self.memory.logs.keys().filter(|path| {
             self.users
                 .get(&identify(path))
                 .is_some_and(|users| users.is_written && users.has_reused_reader)
-        };
-        let counts = |path: &&RawText| {
-            self.find_log(path).is_none()
-                && !is_temporary(path)
-                && !self.memory.refreshes.contains(path)
-        };
-        let changed = self
-            .changed
-            .iter()
-            .filter(counts)
-            .chain(self.memory.logs.keys().filter(is_outdated));
-        changed.cloned().collect()
+        });
+        changed.chain(outdated).cloned().collect()
     }
 
     /// Returns the logs that somebody else has changed since reused pieces have read them.
     pub fn list_edited_logs(&self) -> Vec<RawText> {
-        let is_reused = |path: &&RawText| {
-            self.users
-                .get(&identify(path))
-                .is_some_and(|users| users.is_used_by_reused)
-        };
         self.memory
             .edited_logs
             .iter()
-            .filter(is_reused)
+            .filter(|path| {
+                self.users
+                    .get(&identify(path))
+                    .is_some_and(|users| users.is_used_by_reused)
+            })
             .cloned()
             .collect()
     }

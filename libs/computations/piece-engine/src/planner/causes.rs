@@ -18,20 +18,24 @@ pub(super) fn compare_paths(
     let changed = earlier
         .iter()
         .map(|old| (old, compare_path(old, find_seen(now, &old.path), writers)));
-    let is_new = |new: &&SeenPath| {
-        new.state.is_some() && new.usage.has_content() && find_seen(earlier, &new.path).is_none()
-    };
-    let new = now.iter().filter(is_new).map(|new| {
-        // An empty folder has no state.
-        (
-            new,
-            Some(if new.usage == Usage::SharedFolder {
-                CauseKind::Changed
-            } else {
-                CauseKind::Appeared
-            }),
-        )
-    });
+    let new = now
+        .iter()
+        .filter(|new| {
+            new.state.is_some()
+                && new.usage.has_content()
+                && find_seen(earlier, &new.path).is_none()
+        })
+        .map(|new| {
+            // An empty folder has no state.
+            (
+                new,
+                Some(if new.usage == Usage::SharedFolder {
+                    CauseKind::Changed
+                } else {
+                    CauseKind::Appeared
+                }),
+            )
+        });
     let causes = changed.chain(new).filter(|(seen, _)| !writers.is_log(seen));
     causes
         .filter_map(|(seen, kind)| Some((Cause::new(kind?, &seen.path), seen.is_shared)))
@@ -77,20 +81,21 @@ pub(super) fn refresh_paths(
     is_kept: bool,
     writers: &Writers,
 ) -> Vec<SeenPath> {
-    let refresh = |now: SeenPath| match find_seen(&record.seen, &now.path) {
-        Some(old) if !now.usage.has_content() || writers.is_log(old) => Some(old.clone()),
-        Some(old) if is_kept && old.change == Change::Unexplained => now.state.map(|_| now),
-        Some(old) => Some(SeenPath {
-            change: old.change,
-            ..now
-        }),
-        None if writers.is_log(&now) || now.usage == Usage::Unfollowed => None,
-        None => now
-            .state
-            .filter(|_| now.usage.has_content() || (record.is_format1 && !now.is_shared))
-            .map(|_| now),
-    };
-    now.into_iter().filter_map(refresh).collect()
+    now.into_iter()
+        .filter_map(|now| match find_seen(&record.seen, &now.path) {
+            Some(old) if !now.usage.has_content() || writers.is_log(old) => Some(old.clone()),
+            Some(old) if is_kept && old.change == Change::Unexplained => now.state.map(|_| now),
+            Some(old) => Some(SeenPath {
+                change: old.change,
+                ..now
+            }),
+            None if writers.is_log(&now) || now.usage == Usage::Unfollowed => None,
+            None => {
+                let counts = now.usage.has_content() || (record.is_format1 && !now.is_shared);
+                (counts && now.state.is_some()).then_some(now)
+            }
+        })
+        .collect()
 }
 
 /// Pieces that run for the same kind of reason.

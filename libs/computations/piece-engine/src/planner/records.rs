@@ -39,12 +39,15 @@ impl Planner {
         let edited = successes
             .first()
             .and_then(|record| files.find_edited_input(record));
-        let is_donated = |record: &Record| Some(record.edition) == self.donor;
         let own = successes
             .iter()
             .position(|record| record.edition == self.edition);
         let first = own
-            .or_else(|| successes.iter().position(is_donated))
+            .or_else(|| {
+                successes
+                    .iter()
+                    .position(|record| Some(record.edition) == self.donor)
+            })
             .map(|position| successes.remove(position));
         successes.retain(|record| {
             record.edition != self.edition && self.history.may_adopt(record, self.edition)
@@ -115,9 +118,10 @@ impl Planner {
             .as_ref()
             .map(|observed| files.check_observed(listed, observed, keeps_shared));
         let ObservationCheck { renewed, mut kept } = observed.transpose()?.unwrap_or_default();
-        let seen = match record.is_fully_observed() {
-            true => vec![],
-            false => self.check_named(listed, &record, &mut kept, files)?,
+        let seen = if record.is_fully_observed() {
+            vec![]
+        } else {
+            self.check_named(listed, &record, &mut kept, files)?
         };
         if let Some(cause) = around {
             if !keeps_shared {
@@ -129,7 +133,7 @@ impl Planner {
         }
 
         let is_kept = kept.is_some() || is_of_kept_edition;
-        if let Some(cause) = kept.filter(|_| !is_of_kept_edition) {
+        if !is_of_kept_edition && let Some(cause) = kept {
             self.kept.get_or_insert((0, cause)).0 += 1;
         }
         let kept_changes = record.kept_changes + u32::from(is_kept);

@@ -151,7 +151,11 @@ fn check_format(beginning: &[u8], name: &str) -> Result<()> {
 
 impl<'c> Cutter<'c> {
     fn new(rules: ChunkRules, name: &'c str, mut list: PieceList, beginning: Vec<u8>) -> Self {
-        let heading = find_heading(&beginning).filter(|_| rules.has_heading);
+        let heading = if rules.has_heading {
+            find_heading(&beginning)
+        } else {
+            None
+        };
         let layout = Layout::recognize(
             &beginning[heading.map_or(0, |heading| heading.end)..],
             rules.group_lines,
@@ -159,13 +163,16 @@ impl<'c> Cutter<'c> {
         if let Some(heading) = heading.filter(|heading| heading.names > 0) {
             let lines = memchr_iter(b'\n', &beginning[..heading.end]).count();
             let names = &beginning[heading.names..heading.end];
-            list.notes.push(match !names.starts_with(b"#") && !is_sam_header(names) && has_number(names) {
-                true => format!(
+            let may_be_row = !names.starts_with(b"#") && !is_sam_header(names) && has_number(names);
+            let note = if may_be_row {
+                format!(
                     "warning: {name}: each chunk begins with lines 1-{lines}, although line {lines} has numbers; if it is \
                      a row, leave out --heading"
-                ),
-                false => format!("{name}: the heading with its comments is lines 1-{lines}"),
-            });
+                )
+            } else {
+                format!("{name}: the heading with its comments is lines 1-{lines}")
+            };
+            list.notes.push(note);
         } else if !rules.has_heading && beginning.starts_with(b"##fileformat=VCF") {
             list.notes.push(format!(
                 "warning: {name} is VCF, and only its first chunk has the header; add --heading"
@@ -318,12 +325,10 @@ impl<'c> Cutter<'c> {
             .count()
             % 2
             == 1;
-        let continues = || {
-            buffer
-                .get(at + 1)
-                .is_some_and(|next| !b"\",;\t|\r\n".contains(next))
-        };
-        if has_backslash && self.first_escape.is_none() && continues() {
+        let continues = buffer
+            .get(at + 1)
+            .is_some_and(|next| !b"\",;\t|\r\n".contains(next));
+        if has_backslash && self.first_escape.is_none() && continues {
             self.first_escape = Some(self.scanned.lines + 1);
         }
         has_backslash && self.first_escape.is_some()

@@ -22,10 +22,10 @@ pub fn list_earlier(
             hint,
         )
     })?;
-    let is_batch = |state: Result<PieceState>| {
+    let has_batches = data.read_pieces().any(|state| {
         state.is_ok_and(|state| state.record.is_some_and(|record| record.batch.is_some()))
-    };
-    let values = if data.read_pieces().any(is_batch) {
+    });
+    let values = if has_batches {
         &PieceKind::Batches
     } else {
         values

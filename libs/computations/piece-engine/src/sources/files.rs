@@ -152,18 +152,21 @@ impl FileSearch<'_> {
                 ));
             }
         }
-        if let Some(first) = arguments.first().filter(|_| found.places.is_empty()) {
-            return Err(match found.has_skipped_folder {
-                true => self.refuse(
+        if found.places.is_empty()
+            && let Some(first) = arguments.first()
+        {
+            return Err(if found.has_skipped_folder {
+                self.refuse(
                     first,
                     "has no file outside the folder of --save",
                     SKIPPED_HINT,
-                ),
-                false => self.refuse(
+                )
+            } else {
+                self.refuse(
                     first,
                     "contains no file",
                     "hidden files count only if you name them",
-                ),
+                )
             });
         }
         removed

@@ -24,29 +24,10 @@ impl Grouper {
             .into_iter()
             .chain(kind.list_columns())
             .collect();
-        let locate = |column: &String| {
-            names
-                .iter()
-                .rposition(|own| normalize_name(own) == normalize_name(column))
-                .ok_or_else(|| {
-                    let hint = match &names[..] {
-                        [] => "it has none; a run with --batch loses its columns".to_owned(),
-                        _ if column.contains(',') => {
-                            "for several columns, repeat --group-by".to_owned()
-                        }
-                        _ => format!(
-                            "its columns are: {}",
-                            RawText::from(names.join(", ").as_str())
-                        ),
-                    };
-                    let column = RawText::from(column.as_str());
-                    Error::invalid(
-                        format!("--group-by: the run `{name}` has no column `{column}`"),
-                        hint,
-                    )
-                })
-        };
-        let mut positions = wanted.iter().map(locate).collect::<Result<Vec<_>>>()?;
+        let mut positions = wanted
+            .iter()
+            .map(|column| locate_column(name, &names, column))
+            .collect::<Result<Vec<_>>>()?;
         let mut seen = HashSet::new();
         positions.retain(|position| seen.insert(*position));
         let columns = positions
@@ -96,4 +77,26 @@ impl Grouper {
             list.push_with_input(&piece, Some(&PieceInput::Group(members)))
         })
     }
+}
+
+/// Finds `column` among the column `names` of the run.
+fn locate_column(run: &str, names: &[&str], column: &str) -> Result<usize> {
+    names
+        .iter()
+        .rposition(|own| normalize_name(own) == normalize_name(column))
+        .ok_or_else(|| {
+            let hint = match names {
+                [] => "it has none; a run with --batch loses its columns".to_owned(),
+                _ if column.contains(',') => "for several columns, repeat --group-by".to_owned(),
+                _ => format!(
+                    "its columns are: {}",
+                    RawText::from(names.join(", ").as_str())
+                ),
+            };
+            let column = RawText::from(column);
+            Error::invalid(
+                format!("--group-by: the run `{run}` has no column `{column}`"),
+                hint,
+            )
+        })
 }

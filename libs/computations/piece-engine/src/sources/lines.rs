@@ -28,16 +28,15 @@ pub fn visit_lines(
 ) -> Result<()> {
     let mut line = vec![];
     let action = format!("read {name}");
-    let is_end = |byte: &u8| {
-        if separator == Separator::Null {
-            *byte == 0
-        } else {
-            matches!(byte, b'\n' | b'\r')
-        }
-    };
     loop {
         let bytes = reader.fill_buf().during(&action)?;
-        let end = bytes.iter().position(is_end);
+        let end = bytes.iter().position(|byte| {
+            if separator == Separator::Null {
+                *byte == 0
+            } else {
+                matches!(byte, b'\n' | b'\r')
+            }
+        });
         let is_last = bytes.is_empty();
         line.extend_from_slice(&bytes[..end.unwrap_or(bytes.len())]);
         let used = end.map_or(bytes.len(), |end| end + 1);

@@ -44,14 +44,13 @@ impl<'a> ObjectLister<'a> {
                 "save them in a folder of their own",
             ));
         }
-        let too_many = || {
-            Error::invalid(
-                format!("the braces of {address} stand for too many patterns"),
-                "",
-            )
-        };
         let patterns = if is_pattern(pattern) {
-            expand_braces(pattern, MAX_PATTERNS).ok_or_else(too_many)?
+            expand_braces(pattern, MAX_PATTERNS).ok_or_else(|| {
+                Error::invalid(
+                    format!("the braces of {address} stand for too many patterns"),
+                    "",
+                )
+            })?
         } else {
             vec![]
         };

@@ -296,11 +296,8 @@ impl CallRound<'_> {
     fn start_calls(&mut self) -> Result<Option<AttemptEnd>> {
         let executor = self.context.executor;
         let mut now = self.read_clock();
-        while let Some(position) = self
-            .state
-            .queue
-            .find_due(now)
-            .filter(|_| !executor.is_stopped())
+        while !executor.is_stopped()
+            && let Some(position) = self.state.queue.find_due(now)
         {
             let may_wait = self.state.queue.running.is_empty();
             if let Some(pacer) = self.context.pacer {
@@ -324,9 +321,11 @@ impl CallRound<'_> {
     /// Provides the files of a call, and sends its request. The inner error is its failure.
     fn send_call(&mut self, number: u64) -> Result<Result<(), String>> {
         let call = &self.state.queue.running[&number];
-        for position in (0..call.pieces.len()).filter(|_| self.state.takes_out) {
-            let out = self.locate_out(number, position);
-            fs::create_dir_all(&out).on_path("create", &out)?;
+        if self.state.takes_out {
+            for position in 0..call.pieces.len() {
+                let out = self.locate_out(number, position);
+                fs::create_dir_all(&out).on_path("create", &out)?;
+            }
         }
         let is_new_piece = call.pieces.len() == 1 && call.failures == 0;
         let (copies, pieces) = match self
@@ -423,10 +422,12 @@ impl CallRound<'_> {
             .rate
             .as_ref()
             .and_then(Parsed::value);
-        let rate = rate.filter(|_| self.state.queue.find_due(self.read_clock()).is_some());
-        let patience = rate.map_or(START_INTERVAL, |rate| {
-            (rate.interval / LOOKS_PER_TURN).min(START_INTERVAL)
-        });
+        let patience = match rate {
+            Some(rate) if self.state.queue.find_due(self.read_clock()).is_some() => {
+                (rate.interval / LOOKS_PER_TURN).min(START_INTERVAL)
+            }
+            _ => START_INTERVAL,
+        };
         self.is_concurrent().then_some(patience)
     }
 

@@ -1,6 +1,6 @@
 //! Fetches the objects of `--each` for the pieces of one worker.
 
-use std::{borrow::Cow, fs::File, io};
+use std::{borrow::Cow, io};
 
 use pieces::{Error, ListedPiece, PieceInput, Result, Source, locate_copy};
 
@@ -71,15 +71,14 @@ fn fetch_objects<'p>(
             continue;
         };
         let key = listed.piece.value();
-        let download = |file: &File| {
+        let copy = ObjectCopy::open(locate_copy(&address.bucket, key), version, |file| {
             source.download(
                 &String::from_utf8_lossy(&key.0),
                 version,
                 file,
                 context.executor,
             )
-        };
-        let copy = ObjectCopy::open(locate_copy(&address.bucket, key), version, download)?;
+        })?;
         listed.piece.0[0] = copy.path.as_path().into();
         copies.push(copy);
     }

@@ -133,9 +133,8 @@ fn match_heading(output: &[u8], expected: &[u8]) -> Option<(usize, Vec<u8>)> {
         .take(split_lines(expected).count())
         .map(<[u8]>::len)
         .sum();
-    if let Some(names) = expected_names
-        .clone()
-        .filter(|_| normalize(&output[..length]) == normalize(expected))
+    if let Some(names) = expected_names.clone()
+        && normalize(&output[..length]) == normalize(expected)
     {
         // Programs add lines at the end of the header of SAM.
         let added = split_lines(&output[length..])

@@ -230,7 +230,10 @@ impl Pipes {
 
     /// Writes as much as the pipe takes.
     fn send(&mut self, input: &mut &[u8]) -> io::Result<()> {
-        let Some(pipe) = self.input.as_mut().filter(|_| !input.is_empty()) else {
+        if input.is_empty() {
+            return Ok(());
+        }
+        let Some(pipe) = &mut self.input else {
             return Ok(());
         };
         match pipe.write(input) {
@@ -257,10 +260,13 @@ impl Pipes {
                 .stderr
                 .as_ref()
                 .map(|pipe| (pipe.as_fd(), PollFlags::IN)),
-            self.input
-                .as_ref()
-                .filter(|_| needs_room)
-                .map(|pipe| (pipe.as_fd(), PollFlags::OUT)),
+            if needs_room {
+                self.input
+                    .as_ref()
+                    .map(|pipe| (pipe.as_fd(), PollFlags::OUT))
+            } else {
+                None
+            },
         ];
         let mut polled: Vec<_> = sources
             .iter()

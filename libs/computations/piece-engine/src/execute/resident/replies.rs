@@ -151,11 +151,11 @@ impl Resident {
         head: ReplyHead,
     ) -> Result<Received<Vec<u8>>> {
         let mut payload = vec![];
-        let mut append = |bytes: &[u8]| {
+        let received = self.copy_payload(job, head, &mut |bytes: &[u8]| {
             payload.extend_from_slice(bytes);
             Ok(())
-        };
-        Ok(self.copy_payload(job, head, &mut append)?.map(|()| payload))
+        })?;
+        Ok(received.map(|()| payload))
     }
 
     /// Returns the memory of the process, and its CPU time and log since the last reply.

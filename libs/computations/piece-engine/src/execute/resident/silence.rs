@@ -89,7 +89,10 @@ impl Resident {
         first_byte: Option<u8>,
     ) -> Result<Option<String>> {
         let is_unchecked = self.answers > 0 && self.sent.is_none();
-        let Some(pipes) = self.pipes.as_ref().filter(|_| is_unchecked) else {
+        if !is_unchecked {
+            return Ok(None);
+        }
+        let Some(pipes) = &self.pipes else {
             return Ok(None);
         };
         let waited = match first_byte {
@@ -104,11 +107,12 @@ impl Resident {
         match (waited, self.pipes.as_ref().is_some_and(Pipes::has_line)) {
             (Waited::Reached, false) => Ok(None),
             (Waited::Ended, _) => self.close(job),
-            (_, has_line) => {
-                let rest = self.end(job, Duration::ZERO)?.filter(|_| has_line);
-                rest.map(|(_, output)| self.blame_second_line(job, &output, self.answers - 1))
-                    .transpose()
-            }
+            (_, has_line) => match self.end(job, Duration::ZERO)? {
+                Some((_, output)) if has_line => self
+                    .blame_second_line(job, &output, self.answers - 1)
+                    .map(Some),
+                _ => Ok(None),
+            },
         }
     }
 
@@ -137,8 +141,10 @@ impl Resident {
 
     /// Ends the process after its last piece. Returns why that piece has failed after all.
     pub fn close(&mut self, job: ResidentJob<'_>) -> Result<Option<String>> {
-        let is_running = self.pipes.is_some();
-        let Some((finished, output)) = self.end(job, END_TIME)?.filter(|_| is_running) else {
+        if self.pipes.is_none() {
+            return Ok(None);
+        }
+        let Some((finished, output)) = self.end(job, END_TIME)? else {
             return Ok(None);
         };
         if finished.record.ending != Ending::Success

@@ -52,7 +52,8 @@ impl ObservedFiles {
         findings: &mut Vec<Finding>,
     ) -> Option<PathState> {
         let key = hash_quickly(&(viewer.run, folder, state));
-        let examine = || {
+        let known = self.folder_verdicts.lock().get(&key).cloned();
+        let verdict = known.unwrap_or_else(|| {
             let mut findings = vec![];
             let renewed = match state {
                 PathState::Listed(listing) => {
@@ -69,9 +70,7 @@ impl ObservedFiles {
                 .entry(key)
                 .or_insert(FolderVerdict { findings, renewed })
                 .clone()
-        };
-        let known = self.folder_verdicts.lock().get(&key).cloned();
-        let verdict = known.unwrap_or_else(examine);
+        });
         findings.extend(verdict.findings);
         verdict.renewed
     }
@@ -96,30 +95,26 @@ impl ObservedFiles {
             (new, CauseKind::NewEntry, listing.start),
             (gone, CauseKind::Gone, 0),
         ] {
-            let is_match = |name: &&RawText| {
-                let is_shown =
-                    |part: &RawText| !name.0.starts_with(b".") || part.0.starts_with(b".");
-                listing.patterns.is_empty()
-                    || listing
-                        .patterns
-                        .iter()
-                        .any(|part| is_shown(part) && matches_part(&part.0, &name.0))
-            };
-            let counts = |path: &RawText| {
-                let is_own = self.places.own.is_redirected_path(path.as_path())
-                    || self.places.own.holds_results(path.as_path());
-                let mut writes = self.writes.lock();
-                is_own.then(|| writes.note_entry(path));
-                !is_own
-                    && !writes.is_written_since(path, since)
-                    && !self.is_ignored(path.as_path())
-                    && !has_cache_tag(path.as_path())
-            };
             let paths = names
                 .iter()
-                .filter(is_match)
+                .filter(|name| {
+                    listing.patterns.is_empty()
+                        || listing.patterns.iter().any(|part| {
+                            let is_shown = !name.0.starts_with(b".") || part.0.starts_with(b".");
+                            is_shown && matches_part(&part.0, &name.0)
+                        })
+                })
                 .map(|name| locate_entry(folder, name))
-                .filter(counts);
+                .filter(|path| {
+                    let is_own = self.places.own.is_redirected_path(path.as_path())
+                        || self.places.own.holds_results(path.as_path());
+                    let mut writes = self.writes.lock();
+                    is_own.then(|| writes.note_entry(path));
+                    !is_own
+                        && !writes.is_written_since(path, since)
+                        && !self.is_ignored(path.as_path())
+                        && !has_cache_tag(path.as_path())
+                });
             let paths = paths.filter(|path| {
                 !self.is_later_entry(viewer, path, &gone_paths, listing.start, &mut remarks)
             });
@@ -147,11 +142,15 @@ impl ObservedFiles {
             return None;
         };
         let paths = new.iter().map(|name| locate_entry(folder, name));
-        let counts = |path: &RawText| {
-            !self.is_ignored(path.as_path()) && !self.writes.lock().is_written_since(path, 0)
-        };
         let earlier_findings = findings.len();
-        findings.extend(paths.filter(counts).map(Finding::NewModule));
+        findings.extend(
+            paths
+                .filter(|path| {
+                    !self.is_ignored(path.as_path())
+                        && !self.writes.lock().is_written_since(path, 0)
+                })
+                .map(Finding::NewModule),
+        );
         (findings.len() > earlier_findings).then(|| PathState::Searched(self.add_names(now)))
     }
 }

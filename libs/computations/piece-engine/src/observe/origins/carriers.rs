@@ -234,16 +234,15 @@ impl CarrierReader<'_> {
 
     /// Returns true if a version is an edit of this piece's earlier output.
     fn continues_own_edit(&self, version: &Version) -> bool {
-        let find = |stamp: &u64| {
-            self.files
-                .origins()
-                .find_earlier(&version.file().path, *stamp)
-        };
         version
             .file()
             .edited
             .iter()
-            .filter_map(find)
+            .filter_map(|stamp| {
+                self.files
+                    .origins()
+                    .find_earlier(&version.file().path, *stamp)
+            })
             .any(|earlier| self.is_own(&earlier))
     }
 
@@ -252,23 +251,29 @@ impl CarrierReader<'_> {
         let Some(stamp) = self.files.find_skipped_maker(version) else {
             return false;
         };
-        let list = || {
-            let mut inputs = HashSet::new();
-            let mut add = |ObservedPath(path, state): &ObservedPath| {
-                if *state == PathState::Tainted {
-                    inputs.insert(hash_quickly(path));
-                } else if let Some(state) = state.fingerprint() {
-                    inputs.insert(hash_quickly(&(path, state.stamp & WRITE_BITS)));
-                }
-            };
-            (self.execution.read_earlier)()
-                .iter()
-                .for_each(|earlier| self.files.visit_paths(earlier, |_| true, &mut add));
-            inputs
-        };
         let path = &version.file().path;
-        let inputs = self.earlier_inputs.get_or_init(list);
+        let inputs = self
+            .earlier_inputs
+            .get_or_init(|| self.hash_earlier_inputs());
         inputs.contains(&hash_quickly(&(path, stamp))) || inputs.contains(&hash_quickly(path))
+    }
+
+    fn hash_earlier_inputs(&self) -> HashSet<u64> {
+        let mut inputs = HashSet::new();
+        if let Some(earlier) = (self.execution.read_earlier)() {
+            self.files.visit_paths(
+                &earlier,
+                |_| true,
+                |ObservedPath(path, state)| {
+                    if *state == PathState::Tainted {
+                        inputs.insert(hash_quickly(path));
+                    } else if let Some(state) = state.fingerprint() {
+                        inputs.insert(hash_quickly(&(path, state.stamp & WRITE_BITS)));
+                    }
+                },
+            );
+        }
+        inputs
     }
 
     /// Handles a file that may disappear without a repeat: a cache, or a file of an earlier execution of the piece.
@@ -314,12 +319,12 @@ impl CarrierReader<'_> {
             return false;
         };
 
-        let is_noticed = |change: &Staleness| {
-            change.cause.kind != CauseKind::Tainted
-                && find_check(&change.source)
-                    .is_some_and(|source| source.process == check.process && source.is_read)
-        };
-        carrier.unchanged.is_some() && changes.iter().all(is_noticed)
+        carrier.unchanged.is_some()
+            && changes.iter().all(|change| {
+                change.cause.kind != CauseKind::Tainted
+                    && find_check(&change.source)
+                        .is_some_and(|source| source.process == check.process && source.is_read)
+            })
     }
 
     /// Takes an earlier output of the piece for one of this execution, so that it gets a new origin.
@@ -426,15 +431,20 @@ impl CarrierReader<'_> {
             .files
             .list_verdicts(version, Viewer::of_run(version.run))
         {
-            let counts = |change: &&Staleness| {
-                let is_own_unread = self.is_own(version)
-                    && !self.has_noticed(carrier, change)
-                    && !self.is_left_out(&change.source, &[]);
-                change.cause.kind == CauseKind::Tainted
-                    || is_own_unread
-                    || !self.is_left_out(&change.source, unrelated)
-            };
-            changes.extend(verdict.changes.iter().filter(counts).cloned());
+            changes.extend(
+                verdict
+                    .changes
+                    .iter()
+                    .filter(|change| {
+                        let is_own_unread = self.is_own(version)
+                            && !self.has_noticed(carrier, change)
+                            && !self.is_left_out(&change.source, &[]);
+                        change.cause.kind == CauseKind::Tainted
+                            || is_own_unread
+                            || !self.is_left_out(&change.source, unrelated)
+                    })
+                    .cloned(),
+            );
             let key = (Arc::as_ptr(&verdict), unrelated.is_empty());
             if (is_shared || !is_collected)
                 && self.inherited.insert(key, Arc::clone(&verdict)).is_none()
@@ -454,30 +464,30 @@ impl CarrierReader<'_> {
     fn add_current(&mut self, verdict: &Verdict, run: usize, order: u32, unrelated: &[RawText]) {
         let files = self.files;
         // A change that another run may pass over can still count for the own one.
-        let holds = |path: &&ObservedPath| {
-            path.1 != PathState::Disturbed && (run == OWN_RUN || !files.has_changed(path))
+        let paths = || {
+            verdict.current.iter().filter(|path| {
+                path.1 != PathState::Disturbed && (run == OWN_RUN || !files.has_changed(path))
+            })
         };
-        let paths = || verdict.current.iter().filter(holds);
-        let store = || {
-            let paths: Vec<ObservedPath> = paths().cloned().collect();
-            let hashes = paths.iter().map(|path| hash_quickly(&path.0)).collect();
-            (
-                files.sets.lock().add(PathSet {
-                    parent: None,
-                    paths,
-                }),
-                hashes,
-            )
-        };
-        let is_whole = |hashes: &HashSet<u64>| {
-            hashes.is_disjoint(&self.written)
-                && !unrelated
-                    .iter()
-                    .any(|path| hashes.contains(&hash_quickly(path)))
-        };
-        let set = (verdict.current.len() >= MIN_INHERITED_SET)
-            .then(|| verdict.inherited.get_or_init(store));
-        if let Some((id, _)) = set.filter(|(_, hashes)| is_whole(hashes)) {
+        let set = (verdict.current.len() >= MIN_INHERITED_SET).then(|| {
+            verdict.inherited.get_or_init(|| {
+                let paths: Vec<ObservedPath> = paths().cloned().collect();
+                let hashes = paths.iter().map(|path| hash_quickly(&path.0)).collect();
+                (
+                    files.sets.lock().add(PathSet {
+                        parent: None,
+                        paths,
+                    }),
+                    hashes,
+                )
+            })
+        });
+        if let Some((id, hashes)) = set
+            && hashes.is_disjoint(&self.written)
+            && !unrelated
+                .iter()
+                .any(|path| hashes.contains(&hash_quickly(path)))
+        {
             return self.uses.sets.push((*id, order));
         }
         for path in paths() {

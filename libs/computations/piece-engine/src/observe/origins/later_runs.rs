@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use pieces::{
     Fingerprint, PieceId, RawText, Start, WRITE_BITS,
-    local::{FileVersion, VersionKind},
+    local::VersionKind,
     observed::{ObservedPath, PathState},
 };
 
@@ -41,27 +41,29 @@ impl ObservedFiles {
             return true;
         }
 
+        let Some(later) = later.filter(|later| origins.is_later(later, viewer.run)) else {
+            return false;
+        };
         let stamp = state.fingerprint().map(|state| state.stamp & WRITE_BITS);
-        let continues = |later: &Version| match stamp {
-            Some(stamp) if now.is_some() || origins.is_of(later, path) => {
+        let continues = match stamp {
+            Some(stamp) if now.is_some() || origins.is_of(&later, path) => {
                 later.file().edited.contains(&stamp)
             }
             _ => now.is_none(),
         };
-        let Some(later) =
-            later.filter(|later| origins.is_later(later, viewer.run) && continues(later))
-        else {
+        if !continues {
             return false;
-        };
+        }
         let versions = origins.list_versions(path);
         match state {
             PathState::Output(_) | PathState::OutputFolder => {
                 let own = versions.iter().find(|version| version.run == viewer.run);
                 // Repeating an edit would not bring the file back, but apply the edit twice.
                 let is_edit = own.is_some_and(|own| !own.file().edited.is_empty());
-                let is_wanted =
-                    || origins.is_wanted(path, own.map_or(0, |own| own.origin.ended), later.run);
-                is_edit || (!is_wanted() && self.would_reuse(&later, viewer))
+                let since = own.map_or(0, |own| own.origin.ended);
+                is_edit
+                    || (!origins.is_wanted(path, since, later.run)
+                        && self.would_reuse(&later, viewer))
             }
             PathState::Missing | PathState::Disturbed => false,
             _ if now.is_some() => self
@@ -81,15 +83,13 @@ impl ObservedFiles {
         viewer: Viewer,
     ) -> bool {
         let origins = self.origins();
-        let is_made = || {
-            origins
-                .list_versions(path)
-                .iter()
-                .any(|made| made.run == viewer.run && made.file().kind.state().is_some())
-        };
         let is_of_piece = removal.run == viewer.run
             && removal.origin.piece != PieceId::JOIN.to_number()
-            && (state.is_write() || is_made());
+            && (state.is_write()
+                || origins
+                    .list_versions(path)
+                    .iter()
+                    .any(|made| made.run == viewer.run && made.file().kind.state().is_some()));
         if !is_of_piece {
             return false;
         }
@@ -126,17 +126,20 @@ impl ObservedFiles {
     /// output. The steps are being started again then, and those before the edit have seen that output.
     pub(super) fn find_skipped_maker(&self, edit: &Version) -> Option<u64> {
         let origins = self.origins();
-        let is_skipped = |maker: &Version| {
-            origins.is_later(edit, maker.run)
-                && origins.run(maker.run).start > origins.run(edit.run).start
-        };
-        let find = |stamp: &&u64| {
-            origins
-                .find_earlier(&edit.file().path, **stamp)
-                .as_ref()
-                .is_some_and(is_skipped)
-        };
-        edit.file().edited.iter().rev().find(find).copied()
+        edit.file()
+            .edited
+            .iter()
+            .rev()
+            .find(|stamp| {
+                origins
+                    .find_earlier(&edit.file().path, **stamp)
+                    .as_ref()
+                    .is_some_and(|maker| {
+                        origins.is_later(edit, maker.run)
+                            && origins.run(maker.run).start > origins.run(edit.run).start
+                    })
+            })
+            .copied()
     }
 
     /// Returns true if the piece of a version need not run again, so that it does not need its input back.
@@ -163,10 +166,11 @@ impl ObservedFiles {
             }
             !findings.iter().any(Finding::is_change)
         });
-        let staleness = || self.find_staleness_of_parts(version, usize::MAX, viewer);
         let is_reusable = has_outputs
             && !version.origin.has_failed
-            && staleness().is_none_or(|found| found.needs_deletion());
+            && self
+                .find_staleness_of_parts(version, usize::MAX, viewer)
+                .is_none_or(|found| found.needs_deletion());
         self.verdicts.lock().reusable.insert(key, is_reusable);
         is_reusable
     }
@@ -187,16 +191,19 @@ impl ObservedFiles {
             let removal = self.origins().find_removal(path).filter(is_later);
             return removal.is_some_and(|removal| self.accepts_removal(path, &removal, findings));
         }
-        let is_packed =
-            |file: &FileVersion| file.kind == VersionKind::Packed && gone.contains(&file.path);
-        let find_version = || {
-            self.origins()
-                .find_current(path, self.states.read_path(path.as_path())?)
-        };
-        !gone.is_empty()
-            && find_version()
-                .filter(is_later)
-                .is_some_and(|new| new.origin.files.iter().any(is_packed))
+        if gone.is_empty() {
+            return false;
+        }
+        self.states
+            .read_path(path.as_path())
+            .and_then(|now| self.origins().find_current(path, now))
+            .filter(is_later)
+            .is_some_and(|new| {
+                new.origin
+                    .files
+                    .iter()
+                    .any(|file| file.kind == VersionKind::Packed && gone.contains(&file.path))
+            })
     }
 
     /// Finds those of these files that one run has made and a later one has packed or removed.
@@ -213,14 +220,13 @@ impl ObservedFiles {
                 removed.paths.push(path.as_path().to_owned());
             }
             let versions = origins.list_versions(&path);
-            // One piece may have packed many files.
-            let is_packer = |version: &&Version| {
-                version.file().kind == VersionKind::Packed
-                    && packers.insert((version.run, version.offset))
-            };
             let files = versions
                 .iter()
-                .filter(is_packer)
+                // One piece may have packed many files.
+                .filter(|version| {
+                    version.file().kind == VersionKind::Packed
+                        && packers.insert((version.run, version.offset))
+                })
                 .flat_map(|packer| &packer.origin.files);
             let outputs = files.filter(|file| matches!(file.kind, VersionKind::Output(_)));
             removed
@@ -244,9 +250,9 @@ impl ObservedFiles {
         let own = versions
             .iter()
             .find(|version| version.run == OWN_RUN && !version.file().edited.is_empty());
-        let is_new = |latest: &Version| {
-            latest.run != OWN_RUN && latest.is_output() && latest.file().edited.is_empty()
-        };
-        own.is_some() && versions.first().is_some_and(is_new)
+        own.is_some()
+            && versions.first().is_some_and(|latest| {
+                latest.run != OWN_RUN && latest.is_output() && latest.file().edited.is_empty()
+            })
     }
 }

@@ -15,16 +15,15 @@ use crate::observe::{ObservedFiles, hash_quickly, places::is_named_log, uses::Re
 impl ObservedFiles {
     /// Finds a file of the user that a piece has edited in place, and that still has an edit.
     pub fn find_edited_input(&self, observation: &Observation) -> Option<RawText> {
-        let has_edit = |ObservedPath(path, state): &&ObservedPath| {
-            let find = || {
-                self.origins()
-                    .find_current(path, self.states.read_path(path.as_path())?)
-            };
+        let edited = observation.paths.iter().find(|ObservedPath(path, state)| {
             matches!(state, PathState::Output(_))
-                && find()
+                && self
+                    .states
+                    .read_path(path.as_path())
+                    .and_then(|now| self.origins().find_current(path, now))
                     .is_some_and(|now| !now.file().edited.is_empty() && !now.file().is_created())
-        };
-        Some(observation.paths.iter().find(has_edit)?.0.clone())
+        })?;
+        Some(edited.0.clone())
     }
 
     pub(super) fn note_own_output(&self, path: &RawText) {
@@ -158,11 +157,10 @@ impl ObservedFiles {
             uses.add(0, ObservedPath(path, PathState::Tainted));
         }
 
-        let is_listed = |path: &&ObservedPath| matches!(path.1, PathState::Listed(_));
         let mut listed: HashSet<RawText> = uses
             .paths
             .iter()
-            .filter(is_listed)
+            .filter(|path| matches!(path.1, PathState::Listed(_)))
             .map(|path| path.0.clone())
             .collect();
         let Some(earlier) = (!listed.is_empty()).then(execution.read_earlier).flatten() else {
@@ -170,22 +168,25 @@ impl ObservedFiles {
         };
         let own: HashSet<&RawText> = uses.written.iter().map(|file| &file.path).collect();
         let mut missed = vec![];
-        let visit = |ObservedPath(path, state): &ObservedPath| {
-            let folder = locate_parent(path);
-            let was_input = matches!(
-                state,
-                PathState::Read(_) | PathState::Replaced(_) | PathState::Tainted
-            ) && listed.contains(&folder);
-            if was_input
-                && !own.contains(path)
-                && !path.as_path().exists()
-                && self.note_missed(path)
-            {
-                listed.remove(&folder);
-                missed.push((folder, path.clone()));
-            }
-        };
-        self.visit_paths(&earlier, |_| true, visit);
+        self.visit_paths(
+            &earlier,
+            |_| true,
+            |ObservedPath(path, state)| {
+                let folder = locate_parent(path);
+                let was_input = matches!(
+                    state,
+                    PathState::Read(_) | PathState::Replaced(_) | PathState::Tainted
+                ) && listed.contains(&folder);
+                if was_input
+                    && !own.contains(path)
+                    && !path.as_path().exists()
+                    && self.note_missed(path)
+                {
+                    listed.remove(&folder);
+                    missed.push((folder, path.clone()));
+                }
+            },
+        );
         for (folder, path) in missed {
             uses.wanted.push(folder);
             uses.add(0, ObservedPath(path, PathState::Tainted));

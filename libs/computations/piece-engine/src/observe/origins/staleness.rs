@@ -81,9 +81,10 @@ impl ObservedFiles {
         parts: usize,
         viewer: Viewer,
     ) -> Option<Staleness> {
-        let viewer = viewer
-            .enter(version.run)
-            .filter(|_| !self.is_of_this_start(version))?;
+        let viewer = viewer.enter(version.run)?;
+        if self.is_of_this_start(version) {
+            return None;
+        }
         viewer.call(|| {
             let mut changes = vec![];
             for (position, part) in version.origin.reads.iter().enumerate().take(parts) {
@@ -139,10 +140,13 @@ impl ObservedFiles {
         let version = self.origins().find_earlier(path, stamp);
         version.is_some_and(|version| {
             let own = &version.origin.own_files;
-            let is_own_edit = |change: &Staleness| is_edit(change) && own.contains(&change.source);
             version.run == viewer.run
                 && !own.is_empty()
-                && self.find_change(&version, viewer, is_own_edit).is_some()
+                && self
+                    .find_change(&version, viewer, |change| {
+                        is_edit(change) && own.contains(&change.source)
+                    })
+                    .is_some()
         })
     }
 
@@ -185,12 +189,13 @@ impl ObservedFiles {
             );
             findings.push(Finding::Remark("skipped edit", note));
         }
-        let staleness = (is_known || version.is_output())
+        let mut staleness = (is_known || version.is_output())
             .then(|| self.find_staleness(&version, viewer))
             .flatten();
-        let Some(staleness) =
-            staleness.or_else(|| self.find_other_settings(&version).filter(|_| is_known))
-        else {
+        if is_known && staleness.is_none() {
+            staleness = self.find_other_settings(&version);
+        }
+        let Some(staleness) = staleness else {
             return false;
         };
         // Its writer runs again in this start, and may make it again.
@@ -233,29 +238,27 @@ impl ObservedFiles {
         start: Start,
         findings: &mut Vec<Finding>,
     ) {
-        let is_cache = |version: &Version| {
-            version.run == viewer.run
-                && version.origin.start >= start
-                && matches!(version.file().kind, VersionKind::Scratch(_))
-        };
         let Some(version) = self
             .origins()
             .list_versions(path)
             .into_iter()
-            .find(is_cache)
+            .find(|version| {
+                version.run == viewer.run
+                    && version.origin.start >= start
+                    && matches!(version.file().kind, VersionKind::Scratch(_))
+            })
         else {
             return;
         };
 
         let unrelated = self.list_unrelated(&version);
         let is_gone = !path.as_path().exists();
-        let counts = |change: &Staleness| {
-            !change.needs_deletion()
-                && ((is_gone && is_edit(change)) || !unrelated.contains(&change.source))
-        };
         findings.extend(
-            self.find_change(&version, viewer, counts)
-                .map(Finding::Change),
+            self.find_change(&version, viewer, |change| {
+                !change.needs_deletion()
+                    && ((is_gone && is_edit(change)) || !unrelated.contains(&change.source))
+            })
+            .map(Finding::Change),
         );
     }
 
@@ -299,13 +302,14 @@ impl ObservedFiles {
     /// Returns a remark with all files that should be deleted, if the fault names only one of them.
     pub(in crate::observe) fn list_outdated(&self) -> Option<String> {
         let files = self.outdated.lock();
-        let first = files.first().filter(|_| files.len() > 1)?;
-        let has_all =
-            |folder: &&std::path::Path| files.iter().all(|file| file.as_path().starts_with(folder));
+        if files.len() < 2 {
+            return None;
+        }
+        let first = files.first()?;
         let folder = first
             .as_path()
             .ancestors()
-            .find(has_all)
+            .find(|folder| files.iter().all(|file| file.as_path().starts_with(folder)))
             .filter(|folder| folder.parent().is_some());
         let place = folder
             .map(|folder| format!(" in {}", RawText::from(folder)))

@@ -164,20 +164,16 @@ impl ObservedFiles {
                 .filter_map(|path| self.import_path(version.run, path));
             let (tainted, current): (Vec<_>, _) =
                 paths.partition(|path| path.1 == PathState::Tainted);
-            let describe = |path: ObservedPath| {
-                describe_change(OWN_RUN, Cause::new(CauseKind::Tainted, &path.0))
-            };
             return Verdict {
                 current,
-                changes: tainted.into_iter().map(describe).collect(),
+                changes: tainted
+                    .into_iter()
+                    .map(|path| describe_change(OWN_RUN, Cause::new(CauseKind::Tainted, &path.0)))
+                    .collect(),
                 ..Verdict::default()
             };
         }
         let ignored = parse_ignored(&version.origin.ignored);
-        let counts = |change: &Staleness| {
-            !self.places.matches_any(&ignored, change.source.as_path())
-                && !self.is_own_work(version.run, change)
-        };
         let mut verdict = Verdict::default();
         for path in paths
             .iter()
@@ -186,7 +182,7 @@ impl ObservedFiles {
             let mut findings = vec![];
             self.examine_as(viewer, &path, &mut findings);
             let is_changed = findings.iter().any(Finding::is_change);
-            let describe = |finding| match finding {
+            let changes = findings.into_iter().filter_map(|finding| match finding {
                 Finding::Change(cause) => Some(Staleness {
                     was_read: matches!(path.1, PathState::Read(_)),
                     ..describe_change(version.run, cause)
@@ -197,10 +193,11 @@ impl ObservedFiles {
                     ..staleness
                 }),
                 _ => None,
-            };
-            verdict
-                .changes
-                .extend(findings.into_iter().filter_map(describe).filter(&counts));
+            });
+            verdict.changes.extend(changes.filter(|change| {
+                !self.places.matches_any(&ignored, change.source.as_path())
+                    && !self.is_own_work(version.run, change)
+            }));
             verdict.current.extend((!is_changed).then_some(path));
         }
         verdict.changes.sort_by_key(Staleness::needs_deletion);
@@ -243,15 +240,16 @@ impl ObservedFiles {
             cause.kind,
             CauseKind::Appeared | CauseKind::NewEntry | CauseKind::ChangedMeanwhile
         );
-        let explains = |version: &Version| match version.file().kind {
-            _ if version.run != run => false,
-            VersionKind::Shared(_) => true,
-            VersionKind::Scratch(_) => run != OWN_RUN || is_new,
-            VersionKind::Packed | VersionKind::Removed => true,
-            _ => is_new,
-        };
         cause.path == *source
             && cause.kind != CauseKind::Tainted
-            && self.origins().list_versions(source).iter().any(explains)
+            && self.origins().list_versions(source).iter().any(|version| {
+                match version.file().kind {
+                    _ if version.run != run => false,
+                    VersionKind::Shared(_) => true,
+                    VersionKind::Scratch(_) => run != OWN_RUN || is_new,
+                    VersionKind::Packed | VersionKind::Removed => true,
+                    _ => is_new,
+                }
+            })
     }
 }

@@ -6,12 +6,12 @@
 use std::{collections::BTreeSet, path::Path};
 
 use pieces::{
-    Bundles, Extent, Fingerprint, OutputFile, RawText, Record, WRITE_BITS,
+    Bundles, Fingerprint, RawText, Record, WRITE_BITS,
     local::{FileVersion, Origin, VersionKind},
     observed::{Observation, ObservedPath, PathState},
 };
 
-use super::{Execution, OWN_RUN, Version, identify_execution};
+use super::{Execution, OWN_RUN, identify_execution};
 use crate::{
     follow::fingerprint::{MAX_COMPARED_BYTES, hash_bytes},
     observe::{ObservedFiles, uses::ReadUses},
@@ -88,21 +88,22 @@ impl ObservedFiles {
             .map(|(file, _)| file)
             .chain(wanted)
             .collect();
-        let is_of_tool = |file: &FileVersion| {
+        let has_tool_cache = files.iter().any(|file| {
             matches!(file.kind, VersionKind::Scratch(_)) && self.places.is_tool_cache(&file.path)
+        });
+        let own_files = if has_tool_cache {
+            reads
+                .iter()
+                .flat_map(|part| &part.paths)
+                .filter(|path| {
+                    !matches!(path.1, PathState::Cached(_)) && (execution.has_value)(&path.0)
+                })
+                .take(MAX_OWN_FILES)
+                .map(|path| path.0.clone())
+                .collect()
+        } else {
+            vec![]
         };
-        let candidates = reads
-            .iter()
-            .filter(|_| files.iter().any(is_of_tool))
-            .flat_map(|part| &part.paths);
-        let is_own = |path: &&ObservedPath| {
-            !matches!(path.1, PathState::Cached(_)) && (execution.has_value)(&path.0)
-        };
-        let own_files = candidates
-            .filter(is_own)
-            .take(MAX_OWN_FILES)
-            .map(|path| path.0.clone())
-            .collect();
         self.store_origin(Origin {
             has_failed: execution.has_failed,
             own_files,
@@ -138,14 +139,16 @@ impl ObservedFiles {
                 .into_iter()
                 .for_each(|part| part.sets.push(*id));
         }
-        let share = |part: Observation| {
-            let shared = self.share_paths(part.paths, number);
-            Observation {
-                sets: [part.sets, shared.sets].concat(),
-                ..shared
-            }
-        };
-        parts.into_iter().map(share).collect()
+        parts
+            .into_iter()
+            .map(|part| {
+                let shared = self.share_paths(part.paths, number);
+                Observation {
+                    sets: [part.sets, shared.sets].concat(),
+                    ..shared
+                }
+            })
+            .collect()
     }
 
     /// Stores the origin of Python's bytecode, which depends on nothing but its source.
@@ -175,29 +178,38 @@ impl ObservedFiles {
     /// Lets the outputs of a reused piece have its record as their origin. They may have that of another edition, one
     /// that `--keep-results` has outdated, or none.
     pub(in crate::observe) fn renew_origin(&self, record: &Record, observation: &Observation) {
-        let renew = |ObservedPath(path, state): &ObservedPath| {
-            let PathState::Output(state) = state else {
-                return None;
-            };
-            if self.has_origin(path, record) || self.writes.lock().find_log(path).is_some() {
-                return None;
-            }
-            let own = self
-                .origins()
-                .list_versions(path)
-                .into_iter()
-                .find(|version| version.run == OWN_RUN);
-            let kind = VersionKind::Output(*state);
-            Some(FileVersion {
-                kind,
-                ..own.map_or_else(|| describe_file(path, kind), |own| own.file().clone())
-            })
-        };
         self.add_record_origin(
             record,
-            observation.paths.iter().filter_map(renew).collect(),
+            observation
+                .paths
+                .iter()
+                .filter_map(|path| self.renew_version(record, path))
+                .collect(),
             || vec![observation.clone()],
         );
+    }
+
+    fn renew_version(
+        &self,
+        record: &Record,
+        ObservedPath(path, state): &ObservedPath,
+    ) -> Option<FileVersion> {
+        let PathState::Output(state) = state else {
+            return None;
+        };
+        if self.has_origin(path, record) || self.writes.lock().find_log(path).is_some() {
+            return None;
+        }
+        let own = self
+            .origins()
+            .list_versions(path)
+            .into_iter()
+            .find(|version| version.run == OWN_RUN);
+        let kind = VersionKind::Output(*state);
+        Some(FileVersion {
+            kind,
+            ..own.map_or_else(|| describe_file(path, kind), |own| own.file().clone())
+        })
     }
 
     /// Gives the files that `--save` is about to write the origin of their record. `list_reads` returns its inputs.
@@ -208,28 +220,31 @@ impl ObservedFiles {
         data: &dyn Bundles,
         list_reads: impl FnOnce() -> Vec<Observation>,
     ) {
-        let describe = |(file, place): (&OutputFile, Extent)| {
-            let path = self
-                .places
-                .shorten(&self.places.locate(folder).join(file.path.as_path()));
-            let content = (file.bytes <= MAX_COMPARED_BYTES && !self.has_origin(&path, record))
-                .then(|| data.open_extent(place));
-            let content = content?
-                .and_then(|content| hash_bytes(content, file.bytes))
-                .ok()?;
-            let kind = VersionKind::Output(Fingerprint {
-                content,
-                bytes: file.bytes,
-                ..Fingerprint::default()
-            });
-            Some(FileVersion {
-                is_created: Some(true),
-                ..describe_file(&path, kind)
-            })
-        };
         self.add_record_origin(
             record,
-            record.list_files().filter_map(describe).collect(),
+            record
+                .list_files()
+                .filter_map(|(file, place)| {
+                    let path = self
+                        .places
+                        .shorten(&self.places.locate(folder).join(file.path.as_path()));
+                    let content = (file.bytes <= MAX_COMPARED_BYTES
+                        && !self.has_origin(&path, record))
+                    .then(|| data.open_extent(place));
+                    let content = content?
+                        .and_then(|content| hash_bytes(content, file.bytes))
+                        .ok()?;
+                    let kind = VersionKind::Output(Fingerprint {
+                        content,
+                        bytes: file.bytes,
+                        ..Fingerprint::default()
+                    });
+                    Some(FileVersion {
+                        is_created: Some(true),
+                        ..describe_file(&path, kind)
+                    })
+                })
+                .collect(),
             list_reads,
         );
     }
@@ -300,20 +315,21 @@ impl ObservedFiles {
         let origins = self.origins();
         let versions = origins.list_versions(&file.path);
         let is_shared = |kind: VersionKind| matches!(kind, VersionKind::Shared(_));
-        let is_own_log = |latest: &&Version| {
+        let own_log = versions.first().filter(|latest| {
             is_shared(file.kind) && is_shared(latest.file().kind) && self.is_of_this_start(latest)
-        };
-        let own_log = versions.first().filter(is_own_log);
+        });
         let mut version = describe_file(&file.path, file.kind);
         version.is_index = file.is_index;
         // A log has no version for most of its stamps.
-        let is_created = |stamp| {
-            let known = versions
-                .iter()
-                .find(|version| version.has_stamp(stamp) || is_shared(version.file().kind));
-            known.is_some_and(|known| known.file().is_created())
-        };
-        version.is_created = Some(!file.is_moved && file.replaced.is_none_or(is_created));
+        version.is_created = Some(
+            !file.is_moved
+                && file.replaced.is_none_or(|stamp| {
+                    let known = versions
+                        .iter()
+                        .find(|version| version.has_stamp(stamp) || is_shared(version.file().kind));
+                    known.is_some_and(|known| known.file().is_created())
+                }),
+        );
 
         let earlier = file.earlier.and_then(|stamp| {
             versions
@@ -330,18 +346,15 @@ impl ObservedFiles {
             return own_log.is_none().then_some(version);
         }
         let is_same_edit = is_own && !version.edited.is_empty();
-        version.edited.extend(
-            file.earlier
-                .filter(|_| !is_same_edit)
-                .map(|stamp| stamp & WRITE_BITS),
-        );
+        if !is_same_edit && let Some(stamp) = file.earlier {
+            version.edited.push(stamp & WRITE_BITS);
+        }
         version
             .edited
             .drain(..version.edited.len().saturating_sub(MAX_EDITS));
         // The order of the runs outlasts an edit by hand.
-        if let Some(before) = earlier
-            .or(versions.first())
-            .filter(|_| file.earlier.is_some())
+        if file.earlier.is_some()
+            && let Some(before) = earlier.or(versions.first())
         {
             let name = &origins.run(OWN_RUN).name;
             let mut editors = origins.list_editors(before);

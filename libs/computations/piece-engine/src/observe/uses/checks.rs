@@ -25,14 +25,13 @@ pub(in crate::observe) struct TimeCheck {
 impl TimeChecks {
     /// A process counts if it has inspected an existing file, and another process has then written that file.
     pub(super) fn new(uses: &[FileUse], places: &Places) -> Self {
-        let is_rebuilt = |used: &&FileUse| {
-            used.before.is_some_and(|stat| stat.kind == FileKind::File)
-                && used.writer.is_some()
-                && used.writer != used.inspector
-        };
         let builders: HashSet<i32> = uses
             .iter()
-            .filter(is_rebuilt)
+            .filter(|used| {
+                used.before.is_some_and(|stat| stat.kind == FileKind::File)
+                    && used.writer.is_some()
+                    && used.writer != used.inspector
+            })
             .filter_map(|used| used.inspector)
             .collect();
         if builders.is_empty() {

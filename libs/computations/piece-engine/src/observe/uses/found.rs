@@ -61,15 +61,17 @@ impl ReadUses {
 
     /// Gives a file that the piece has left unchanged another state.
     pub fn replace(&mut self, carrier: &Carrier, state: PathState) {
-        let is_file =
-            |state: &PathState| state.fingerprint().is_some() || *state == PathState::FileExists;
         // The paths of the trace are sorted by their orders, and the inherited ones follow.
         let first = self.orders[..self.own_paths].partition_point(|order| *order < carrier.order);
         let mut own = self.paths[first..self.own_paths]
             .iter_mut()
             .zip(&self.orders[first..])
             .take_while(|(_, order)| **order == carrier.order);
-        match own.find(|(path, _)| path.0 == carrier.path && is_file(&path.1)) {
+        let file = own.find(|(path, _)| {
+            let is_file = path.1.fingerprint().is_some() || path.1 == PathState::FileExists;
+            is_file && path.0 == carrier.path
+        });
+        match file {
             Some((path, _)) => path.1 = state,
             None => self.add(carrier.order, ObservedPath(carrier.path.clone(), state)),
         }

@@ -33,13 +33,6 @@ impl UseReader<'_, '_> {
         neighbors: &Neighbors<'_>,
     ) {
         let ObservedFiles { places, writes, .. } = self.files;
-        let is_named = || {
-            used.path.ancestors().any(|path| {
-                self.named.contains(path)
-                    && !places.is_temporary_folder(path)
-                    && !places.contains_working_folder(path)
-            })
-        };
         if class == PathClass::Plain
             && let Some(after) = after
             && let Some([replaced, left]) = self.find_refresh(used, &name, neighbors)
@@ -56,14 +49,15 @@ impl UseReader<'_, '_> {
             return self.add(name, PathState::Read(state));
         }
 
-        let scratch = match class {
+        let mut scratch = match class {
             PathClass::Cache => Some(Scratch::Setting),
-            _ => places
-                .find_scratch(&used.path, |folder| {
-                    neighbors.created_folders.contains(folder)
-                })
-                .filter(|_| !is_named()),
+            _ => places.find_scratch(&used.path, |folder| {
+                neighbors.created_folders.contains(folder)
+            }),
         };
+        if class != PathClass::Cache && scratch.is_some() && self.is_in_named_path(used) {
+            scratch = None;
+        }
         // Nothing is stored about either.
         let is_lock = after.or(used.found).is_some_and(|stat| is_lock(used, stat))
             || ((scratch.is_some() || (after.is_none() && !used.reads_earlier))
@@ -114,6 +108,16 @@ impl UseReader<'_, '_> {
         }
     }
 
+    /// Whether the command names the file or a folder above it that is neither temporary nor around the working folder.
+    fn is_in_named_path(&self, used: &FileUse) -> bool {
+        let places = &self.files.places;
+        used.path.ancestors().any(|path| {
+            self.named.contains(path)
+                && !places.is_temporary_folder(path)
+                && !places.contains_working_folder(path)
+        })
+    }
+
     /// Recognizes that a program has updated a file in its hidden folder by renaming the file's lock to it, as programs do
     /// with their indexes even when they only read. Returns the version that it has replaced, and the one that it has left.
     fn find_refresh(
@@ -157,10 +161,9 @@ impl UseReader<'_, '_> {
         after: Option<FileStat>,
     ) {
         // Programs may set the times of a file afterwards.
-        let is_final = |state: &FileStat| {
+        let closed = used.closed.filter(|(_, state)| {
             after.is_some_and(|after| (after.inode, after.bytes) == (state.inode, state.bytes))
-        };
-        let closed = used.closed.filter(|(_, state)| is_final(state));
+        });
         let continues = used.reads_earlier || after.is_none() || !used.is_overwritten();
         // The state of a link is that of its target, which the piece has not written.
         if after.is_none() || !used.path.is_symlink() {
@@ -168,7 +171,11 @@ impl UseReader<'_, '_> {
                 path: name.clone(),
                 kind,
                 closed: closed.map_or(u32::MAX, |(order, _)| order),
-                earlier: used.before.filter(|_| continues).map(stamp_file),
+                earlier: if continues {
+                    used.before.map(stamp_file)
+                } else {
+                    None
+                },
                 is_sought: used.is_sought,
                 replaced: used.before.map(stamp_file),
                 is_moved: false,
@@ -190,19 +197,21 @@ impl UseReader<'_, '_> {
             },
             None,
         );
-        let is_made = || {
-            self.files
-                .origins()
-                .list_versions(name)
-                .iter()
-                .any(|made| made.run != OWN_RUN && made.is_output())
-        };
-        let counts = (used.reads_earlier || is_made()) && !used.has_any(&[Access::Write]);
+        let counts = (used.reads_earlier || self.is_output_of_other_run(name))
+            && !used.has_any(&[Access::Write]);
         if counts {
             self.files.writes.lock().note_write(name, self.piece, false);
             self.add(name.clone(), PathState::Removed);
         }
         counts
+    }
+
+    fn is_output_of_other_run(&self, name: &RawText) -> bool {
+        self.files
+            .origins()
+            .list_versions(name)
+            .iter()
+            .any(|made| made.run != OWN_RUN && made.is_output())
     }
 
     fn read_scratch(&mut self, used: &FileUse, name: &RawText, stat: FileStat, scratch: Scratch) {
@@ -215,15 +224,16 @@ impl UseReader<'_, '_> {
             );
         }
         // A file that grows with each piece would be read again and again.
-        let state = match used.before.is_none() || used.is_overwritten() {
-            true => self.read_state(used, stat),
-            false => describe_stamp(stat),
+        let state = if used.before.is_none() || used.is_overwritten() {
+            self.read_state(used, stat)
+        } else {
+            describe_stamp(stat)
         };
         self.add_version(used, name, VersionKind::Scratch(state), Some(stat));
-        let file_name = || used.path.file_name().unwrap_or_default().to_owned().into();
+        let file_name = used.path.file_name().unwrap_or_default();
         // It may be a result, so its loss is reported.
         if scratch == Scratch::Stored
-            || (scratch == Scratch::Temporary && (self.has_value)(&file_name()))
+            || (scratch == Scratch::Temporary && (self.has_value)(&file_name.to_owned().into()))
         {
             self.add(name.clone(), PathState::Log);
         }
@@ -234,14 +244,16 @@ impl UseReader<'_, '_> {
         let Some(version) = self.files.origins().find_earlier(name, stamp_file(before)) else {
             return false;
         };
-        let read = || {
-            self.files
-                .states
-                .read(name.as_path(), now, None, MAX_COMPARED_BYTES)
-                .identify()
-        };
-        version.run == OWN_RUN
-            && matches!(version.file().kind, VersionKind::Output(left) if left.identify() == read())
+        match version.file().kind {
+            VersionKind::Output(left) if version.run == OWN_RUN => {
+                let state = self
+                    .files
+                    .states
+                    .read(name.as_path(), now, None, MAX_COMPARED_BYTES);
+                left.identify() == state.identify()
+            }
+            _ => false,
+        }
     }
 
     pub(super) fn read_output(
@@ -302,11 +314,11 @@ impl UseReader<'_, '_> {
                 if !is_log || used.before.is_none() || used.is_overwritten() {
                     version = VersionKind::Output(read_state());
                 }
-                let output = version.state().filter(|_| !is_log);
-                self.add(
-                    name.clone(),
-                    output.map_or(PathState::Log, PathState::Output),
-                );
+                let state = match version.state() {
+                    Some(state) if !is_log => PathState::Output(state),
+                    _ => PathState::Log,
+                };
+                self.add(name.clone(), state);
             }
         }
         self.add_version(used, &name, version, Some(stat));
@@ -326,13 +338,11 @@ impl UseReader<'_, '_> {
 
     /// Returns true if a file had nothing that the pieces of this run have appended.
     fn is_fresh(&self, used: &FileUse, name: &RawText) -> bool {
-        let is_foreign = |before| {
-            let version = self.files.origins().find_earlier(name, stamp_file(before));
-            version
-                .is_some_and(|version| version.run != OWN_RUN && version.file().edited.is_empty())
+        let Some(before) = used.before.filter(|before| before.bytes > 0) else {
+            return true;
         };
-        used.before
-            .is_none_or(|before| before.bytes == 0 || is_foreign(before))
+        let version = self.files.origins().find_earlier(name, stamp_file(before));
+        version.is_some_and(|version| version.run != OWN_RUN && version.file().edited.is_empty())
     }
 
     /// Returns true if the writer of a file may write more: it is a daemon, or a resident process that keeps it open.

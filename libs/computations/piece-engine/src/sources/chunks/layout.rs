@@ -34,10 +34,6 @@ impl Layout {
             .map(<[u8]>::trim_ascii_end);
         let mut lines = lines.skip_while(|line| matches!(line.first(), None | Some(b';' | b'#')));
         let mark = lines.next().and_then(|line| line.first());
-        let is_sequence = |line: &&[u8]| {
-            line.iter()
-                .all(|byte| byte.is_ascii_alphabetic() || b"*-.".contains(byte))
-        };
         match (
             group_lines,
             mark,
@@ -92,6 +88,11 @@ impl Layout {
         };
         Ok(*part == FastqPart::Name)
     }
+}
+
+fn is_sequence(line: &[u8]) -> bool {
+    line.iter()
+        .all(|byte| byte.is_ascii_alphabetic() || b"*-.".contains(byte))
 }
 
 fn is_long(beginning: &[u8]) -> bool {

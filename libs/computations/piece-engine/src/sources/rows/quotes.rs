@@ -124,17 +124,19 @@ fn is_free_text(row: &Row, dialect: Dialect, columns: usize) -> bool {
         .split(|byte| *byte == b'\n')
         .filter(|line| !line.trim_ascii().is_empty())
         .collect();
-    let is_whole_row = |line: &&[u8]| line.split(|byte| *byte == b'\t').count() == columns;
-    let is_misquoted = |cell: &[u8]| {
-        let text = split_cells(&String::from_utf8_lossy(cell), dialect).concat();
-        cell.starts_with(b"\"") && !cell.ends_with(b"\"") && !text.is_empty()
-    };
     let mut cells = lines[0]
         .split(|byte| *byte == b'\t')
         .map(<[u8]>::trim_ascii);
     columns > 1
-        && lines.iter().all(is_whole_row)
-        && (row.open || lines.len() > 1 || cells.any(is_misquoted))
+        && lines
+            .iter()
+            .all(|line| line.split(|byte| *byte == b'\t').count() == columns)
+        && (row.open
+            || lines.len() > 1
+            || cells.any(|cell| {
+                let text = split_cells(&String::from_utf8_lossy(cell), dialect).concat();
+                cell.starts_with(b"\"") && !cell.ends_with(b"\"") && !text.is_empty()
+            }))
 }
 
 /// Returns true if a quoted cell continues after `\"`. In `"C:\data\",` that quote ends the cell.

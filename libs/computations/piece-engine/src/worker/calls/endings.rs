@@ -67,11 +67,9 @@ impl CallRound<'_> {
             };
             self.remove_folders(number, call.pieces.len(), has_out)?;
             let mut own = self.complete_attempt(&mut call, &mut finished);
-            if let Some(limit) = self
-                .state
-                .queue
-                .find_time_limit(&call)
-                .filter(|_| is_late && self.is_concurrent())
+            if is_late
+                && self.is_concurrent()
+                && let Some(limit) = self.state.queue.find_time_limit(&call)
             {
                 own.record.ending = Ending::TimedOut(limit);
             }

@@ -49,6 +49,7 @@ impl Child {
     #[expect(unsafe_code, reason = "only wait4 returns the usage of one child")]
     pub fn wait(self) -> io::Result<ChildUsage> {
         drop(self.stdin);
+
         let mut status = 0;
         // SAFETY: `rusage` consists of integers.
         let mut usage: libc::rusage = unsafe { std::mem::zeroed() };
@@ -60,6 +61,7 @@ impl Child {
                 return Err(error);
             }
         }
+
         let to_micros = |time: libc::timeval| time.tv_sec as u64 * 1_000_000 + time.tv_usec as u64;
         Ok(ChildUsage {
             status: ExitStatus::from_raw(status),

@@ -138,6 +138,7 @@ impl Tracer {
         } else if status.contains("TracerPid:") && !has_field("TracerPid:", "0") {
             return Err("another Marea or a debugger traces this process".to_owned());
         }
+
         let mut tracer = Self::start_helpers(start)
             .map_err(|error| format!("its helper cannot start: {}", error.kind()))?;
         let refused = |what: &'static str| {
@@ -151,11 +152,13 @@ impl Tracer {
             .tracer
             .ask(tracer.spawner.process.id() as i32)
             .map_err(refused("ptrace"))?;
+
         let is_privileged = tracer.spawner.ask(0).map_err(refused("seccomp"))? == 1;
         // A process that cannot gain privileges loses none.
         tracer.keeps_privileges = is_privileged || has_field("NoNewPrivs:", "1");
         write_number(&tracer.tracer.socket, tracer.keeps_privileges.into())
             .map_err(refused("its helper"))?;
+
         let trace = tracer.take_trace();
         if trace.files.iter().any(|used| used.path == *PROBE_PATH) {
             Ok(tracer)
@@ -214,6 +217,7 @@ impl Tracer {
                 .filter_map(|(name, value)| Some((name.as_bytes(), (*value)?.as_bytes())))
                 .collect(),
         };
+
         let (stdout, child_stdout) = io::pipe()?;
         let (stderr, child_stderr) = io::pipe()?;
         let (child_stdin, stdin) = has_input.then(io::pipe).transpose()?.unzip();
@@ -222,6 +226,7 @@ impl Tracer {
             .into_iter()
             .chain(child_stdin.as_ref().map(|pipe| pipe.as_fd()))
             .collect();
+
         let socket = &self.spawner.socket;
         let answer = request
             .send(socket, &files)
@@ -233,6 +238,7 @@ impl Tracer {
             stdout: Some(OwnedFd::from(stdout).into()),
             stderr: Some(OwnedFd::from(stderr).into()),
         });
+
         match child {
             Some(child) if error == 0 => Ok(child),
             failed => failed
@@ -251,12 +257,14 @@ impl Tracer {
         if matches!(read, Ok(0)) {
             return Trace::default();
         }
+
         let (mut trace, length) = Trace::decode(&reader.rest);
         reader.rest.drain(..length);
         reader.rest.shrink_to(FREED_BYTES as usize);
         trace.blind_spot = trace.blind_spot.or(read
             .err()
             .map(|error| format!("its calls cannot be read: {error}")));
+
         reader.unfreed_bytes += length as u64;
         if reader.unfreed_bytes > FREED_BYTES
             && let Ok(position) = reader.file.stream_position()

@@ -79,6 +79,7 @@ fn has_capabilities(program: &Path) -> bool {
 fn has_sanitizer(program: &Path) -> Option<bool> {
     const SECTION_BYTES: usize = 64;
     const DYNAMIC_SYMBOLS: u64 = 11;
+
     let file = File::open(program).ok()?;
     let read = |offset: u64, length: u64| {
         let mut bytes = vec![0; length.min(MAX_TABLE_BYTES) as usize];
@@ -90,17 +91,20 @@ fn has_sanitizer(program: &Path) -> Option<bool> {
             .rev()
             .fold(0, |number, byte| number << 8 | u64::from(*byte))
     };
+
     let header = read(0, 64).filter(|header| header.starts_with(b"\x7fELF\x02\x01"))?;
     let sections = read(
         parse(&header[40..48]),
         parse(&header[60..62]) * SECTION_BYTES as u64,
     )?;
     let (sections, _) = sections.as_chunks::<SECTION_BYTES>();
+
     let symbols = sections
         .iter()
         .find(|section| parse(&section[4..8]) == DYNAMIC_SYMBOLS)?;
     let names = sections.get(parse(&symbols[40..44]) as usize)?;
     let names = read(parse(&names[24..32]), parse(&names[32..40]))?;
+
     Some(
         SANITIZER_MARKS
             .iter()

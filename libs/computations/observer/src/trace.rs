@@ -185,6 +185,7 @@ impl Trace {
                 .for_each(|used| builder.add_use(used));
             self.files = builder.trace.files;
         }
+
         self.folders.extend(later.folders);
         self.has_forgotten_folders |= later.has_forgotten_folders;
         self.has_pipes |= later.has_pipes;
@@ -319,8 +320,10 @@ impl TraceBuilder {
         {
             self.add_use(FileUse::new(folder, Access::List, None));
         }
+
         self.trace.has_connected |= !self.local_ports.is_subset(&self.own_ports);
         self.trace.has_pipes = !self.pipe_readers.is_disjoint(&self.pipe_writers);
+
         let is_read =
             |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_readers.contains(&pipe));
         self.trace.pipe_failures = self

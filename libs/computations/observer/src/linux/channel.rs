@@ -72,10 +72,12 @@ impl<'r> SpawnRequest<'r> {
             )
         })?;
         socket.read_exact(&mut length[received.bytes..])?;
+
         let files = match control.drain().next() {
             Some(RecvAncillaryMessage::ScmRights(files)) => files.collect(),
             _ => vec![],
         };
+
         buffer.resize(u32::from_ne_bytes(length) as usize, 0);
         socket.read_exact(buffer)?;
         Ok((

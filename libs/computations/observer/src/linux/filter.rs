@@ -102,6 +102,7 @@ pub(super) fn install() -> io::Result<bool> {
         len: instructions.len() as u16,
         filter: instructions.as_mut_ptr(),
     };
+
     let try_install = || {
         // SAFETY: the kernel copies the program, which lives until the end of this function.
         let result = unsafe {
@@ -118,6 +119,7 @@ pub(super) fn install() -> io::Result<bool> {
             Err(io::Error::last_os_error())
         }
     };
+
     if try_install().is_ok() {
         return Ok(true);
     }

@@ -71,6 +71,7 @@ fn spawn(
             .iter()
             .map(|(name, value)| [name, &b"="[..], value].concat()),
     )?;
+
     let to_pointers = |texts: &[CString]| {
         texts
             .iter()
@@ -86,6 +87,7 @@ fn spawn(
         streams: [input, files.first()?.as_raw_fd(), files.get(1)?.as_raw_fd()],
         error: 0,
     };
+
     let flags = libc::CLONE_VM | libc::CLONE_VFORK | libc::CLONE_PARENT | libc::SIGCHLD;
     // SAFETY: this process has one thread, which CLONE_VFORK suspends until the child has executed or ended. So the
     // child alone uses `launch`, the texts that it points to, and the aligned stack.
@@ -149,6 +151,7 @@ extern "C" fn execute(launch: *mut c_void) -> c_int {
             libc::fcntl(file, libc::F_DUPFD, number);
         }
     }
+
     let mut error = libc::ENOENT;
     for candidate in &launch.candidates {
         // SAFETY: both lists end with a null pointer, and all texts with a zero byte.
@@ -168,6 +171,7 @@ extern "C" fn execute(launch: *mut c_void) -> c_int {
             }
         }
     }
+
     launch.error = error;
     127
 }

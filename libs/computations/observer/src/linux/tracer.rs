@@ -73,9 +73,11 @@ struct TracerState {
 pub(super) fn serve() -> io::Result<()> {
     ptrace::detach_from_caller();
     std::env::set_current_dir("/")?;
+
     let socket = open_socket()?;
     let spawner = Tracee(read_number(&socket)?);
     write_result(&socket, spawner.attach().map(|()| 0))?;
+
     let mut state = TracerState {
         socket,
         spawner,
@@ -89,6 +91,7 @@ pub(super) fn serve() -> io::Result<()> {
         installer: error_filter::FilterInstaller::default(),
         is_aborted: false,
     };
+
     while let Some((tracee, report)) = ptrace::await_report() {
         state.handle_report(tracee, report);
     }
@@ -125,6 +128,7 @@ impl TracerState {
                     .for_each(|process| process.pipes.note_signal(number));
             }
         }
+
         tracee.resume(signal);
     }
 
@@ -132,10 +136,12 @@ impl TracerState {
         let Some(child) = parent.read_started() else {
             return;
         };
+
         self.cores.note_child(parent, child);
         let leader = self.threads.get(&parent).copied().unwrap_or(parent);
         self.threads
             .insert(child, if is_thread { leader } else { child });
+
         if parent == self.spawner {
             self.begin_command(child);
         } else if !is_thread && let Some(own) = self.processes.get(&leader) {
@@ -150,6 +156,7 @@ impl TracerState {
             self.processes.insert(child, process);
             self.is_aborted.then(|| child.kill());
         }
+
         if self.unannounced.remove(&child) {
             child.resume(0);
         }
@@ -172,6 +179,7 @@ impl TracerState {
         self.cores.remove_thread(tracee);
         #[cfg(target_arch = "x86_64")]
         self.installer.remove_thread(tracee);
+
         if let Some(process) = self.processes.remove(&tracee) {
             let parent = process
                 .parent
@@ -183,6 +191,7 @@ impl TracerState {
                 &mut self.events,
             );
         }
+
         self.release_orphans();
         if tracee == self.spawner {
             // If it was killed, the caller still reads the events of the current command.
@@ -252,12 +261,14 @@ impl TracerState {
         let Some((number, arguments)) = tracee.read_call() else {
             return false;
         };
+
         let call = find_call(number);
         match call {
             // A thread that executes a program gets the id of its process.
             Some(Call::Cores | Call::Use(Access::Run, _)) => self.cores.note_request(tracee),
             _ => self.cores.note_call(tracee),
         }
+
         let obstacle = match call {
             Some(Call::Cores) | None => None,
             Some(Call::Sandbox) => return process.pipes.printing == Printing::Unseen,
@@ -294,6 +305,7 @@ impl TracerState {
                     .note_call(call, arguments, (tracee, leader), process, &mut self.events)
             }
         };
+
         if let Some(fault) = obstacle {
             let program = String::from_utf8_lossy(&process.program);
             self.events.write(&Event::Obstacle(&format!(

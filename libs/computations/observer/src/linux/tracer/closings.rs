@@ -73,6 +73,7 @@ impl ClosingWatch {
             else {
                 return false;
             };
+
             file.holder = list_open_files(processes.clone())
                 .inspect(|_| self.looks += 1)
                 .find(|entry| refers_to(entry, about.ino()))

@@ -95,6 +95,7 @@ impl CoreSharing {
         let own = sched_getaffinity(Pid::from_raw(thread.0))
             .ok()
             .filter(|own| own.count() > 1 && own.is_set(core))?;
+
         let mut shared = CpuSet::new();
         shared.set(core);
         let tracer = (
@@ -105,11 +106,13 @@ impl CoreSharing {
             },
         );
         let binding = Binding { own, shared };
+
         // First, so that the timer's own thread is not bound.
         self.timer = self
             .timer
             .take()
             .or_else(|| start_timer(self.bound.clone()));
+
         let mut bound = self.bound.lock();
         self.timer.as_ref()?.send(()).ok()?;
         self.bindings.insert(thread, binding);

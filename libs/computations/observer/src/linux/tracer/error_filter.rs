@@ -39,6 +39,7 @@ impl FilterInstaller {
             & !(HEAD_BYTES - 1);
         let head = [length / INSTRUCTION_BYTES, address + HEAD_BYTES].map(u64::to_ne_bytes);
         let program = [head.as_flattened(), &instructions].concat();
+
         let mut memory = vec![0; program.len()];
         thread.read_memory(address, &mut memory).ok()?;
         thread.write_memory(address, &program).ok()?;
@@ -49,6 +50,7 @@ impl FilterInstaller {
             rdx: address,
             ..registers
         })?;
+
         self.0.insert(
             thread,
             PostponedCall {
@@ -71,9 +73,11 @@ impl FilterInstaller {
         else {
             return false;
         };
+
         let is_installed = thread
             .read_registers()
             .is_some_and(|returned| returned.rax == 0);
+
         // These fail only if the thread has been killed.
         let _ = thread.write_memory(address, &memory);
         let rip = registers.rip - SYSCALL_BYTES;

@@ -66,6 +66,7 @@ impl EventWriter {
             Event::BlindSpot(_) => Some(0),
             _ => None,
         };
+
         // A new event needs no look at the position, unless memory may have to be freed.
         let is_repeated = key.is_some_and(|key| self.reported.contains(&key));
         if is_repeated || self.length - self.position > MAX_UNCHECKED_BYTES {
@@ -75,6 +76,7 @@ impl EventWriter {
                 self.is_full = false;
             }
         }
+
         if self.length.saturating_sub(self.position) > MAX_UNREAD_BYTES
             && !matches!(event, Event::Obstacle(_))
         {
@@ -83,6 +85,7 @@ impl EventWriter {
             }
             return;
         }
+
         if key.is_none_or(|key| self.reported.insert(key)) {
             self.append(event);
         }

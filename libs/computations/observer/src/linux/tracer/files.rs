@@ -120,6 +120,7 @@ impl FileWatch {
             events,
             obstacle: None,
         };
+
         // After any other error, the call itself fails, too.
         if stopped
             .note(call)
@@ -321,6 +322,7 @@ impl StoppedCall<'_> {
         {
             return;
         }
+
         let is_in_vain = mode != libc::O_RDONLY
             && !has(libc::O_CREAT)
             && !path.is_virtual()
@@ -348,9 +350,11 @@ impl StoppedCall<'_> {
                 &path,
             );
         }
+
         if mode == libc::O_WRONLY || has(libc::O_TRUNC) {
             return;
         }
+
         let about = self.note_access(Access::Read, &path);
         let name = path.as_path().file_name().unwrap_or_default().as_bytes();
         if about.as_ref().is_some_and(fs::Metadata::is_dir) {
@@ -399,6 +403,7 @@ impl StoppedCall<'_> {
                 .ok()
                 .map(|about| FileStat::from(&about).inode)
         };
+
         let opened = self.process.opened_folder.as_mut().filter(|(named, _)| {
             named.absolute == real.absolute || identify(named) == identify(&real)
         });
@@ -414,6 +419,7 @@ impl StoppedCall<'_> {
         if folder.is_virtual() {
             return;
         }
+
         self.report_entries(&folder);
         match self.process.imports.note_listing(&folder.absolute) {
             ListingKind::Search => self.report_access(Access::Search, &folder),

@@ -38,9 +38,11 @@ fn read_open_path(tracee: Tracee, file: i32) -> io::Result<Vec<u8>> {
         /// The folder with the open files of the latest tracee.
         static LATEST: RefCell<Option<(Tracee, File)>> = const { RefCell::new(None) };
     }
+
     let read = |folder: &File| {
         rustix::fs::readlinkat(folder, DecInt::new(file), vec![]).map(CString::into_bytes)
     };
+
     LATEST.with_borrow_mut(|latest| {
         // The folder of a thread that has ended is empty, even if another has its id.
         match latest
@@ -78,6 +80,7 @@ fn append_path(
             detours.extend(Some(named).filter(|named| *named != folder));
             is_real = true;
         }
+
         is_real &= name == b"..";
         if is_real {
             folder.truncate(memchr::memrchr(b'/', &folder).unwrap_or_default());
@@ -86,6 +89,7 @@ fn append_path(
             folder.extend_from_slice(name);
         }
     }
+
     folder.extend(folder.is_empty().then_some(b'/'));
     folder
 }
@@ -123,6 +127,7 @@ impl NamedPath {
                 rest.strip_prefix(b"/").unwrap_or(rest),
             );
         }
+
         let start = if text.starts_with(b"/") {
             Vec::with_capacity(text.len())
         } else {
@@ -203,6 +208,7 @@ impl OwnLinks {
             let Some((end, target)) = link else {
                 break;
             };
+
             let folder = if target.starts_with(b"/") {
                 0
             } else {

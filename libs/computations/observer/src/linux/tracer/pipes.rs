@@ -83,12 +83,14 @@ impl PipeState {
             self.message.get_or_insert_default();
             return;
         }
+
         // A shell also restores its own streams after a redirection.
         let inherited = self.inherited[usize::from(is_output)];
         let Some(pipe) = identify_pipe(tracee, from as i32).filter(|pipe| Some(*pipe) != inherited)
         else {
             return;
         };
+
         if is_output {
             self.pipes.output.get_or_insert(pipe);
             events.write(&Event::PipeWriter(pipe));
@@ -113,10 +115,12 @@ impl PipeState {
         /// Size of an `iovec`, and the most of them that are read.
         const VECTOR_BYTES: u64 = 16;
         const MAX_VECTORS: u64 = 8;
+
         // Whoever redirects to `/dev/null` expects errors.
         if !self.is_in_pipe() || (self.message.is_none() && discards_errors(tracee)) {
             return;
         }
+
         let parts = if is_vector {
             (0..count.min(MAX_VECTORS))
                 .filter_map(|number| {
@@ -130,6 +134,7 @@ impl PipeState {
         } else {
             vec![(address, count)]
         };
+
         let message = self.message.get_or_insert_default();
         for (address, length) in parts {
             let mut end = vec![0; length.min(MESSAGE_BYTES as u64) as usize];
@@ -140,6 +145,7 @@ impl PipeState {
                 message.extend(end);
             }
         }
+
         if let Some(excess @ 1..) = message.len().checked_sub(MESSAGE_BYTES - 1) {
             // Whole lines only, because a part of a secret would not be masked.
             let line_end = memchr::memchr(b'\n', &message[excess..])
@@ -176,6 +182,7 @@ impl PipeState {
                 *signal != libc::SIGPIPE && self.expected_signals & 1 << (signal & 63) == 0
             });
         let signal = own_signal.or(self.child_signal.filter(|signal| code == 128 + signal));
+
         let has_failed = code != 0 && !self.has_lost_reader && code != 128 + libc::SIGPIPE;
         let message = if has_failed {
             self.message
@@ -183,6 +190,7 @@ impl PipeState {
         } else {
             None
         };
+
         let ProcessPipes {
             input,
             output,
@@ -198,6 +206,7 @@ impl PipeState {
                 message,
             });
         }
+
         if let Some(parent) = parent {
             parent.child_signal = signal;
             parent.message = message.or(parent.message.take());

@@ -48,6 +48,7 @@ pub(super) fn await_report() -> Option<(Tracee, Report)> {
             id => break Tracee(id),
         }
     };
+
     let report = match status >> 16 {
         _ if !libc::WIFSTOPPED(status) => Report::Ended(status),
         0 if libc::WSTOPSIG(status) == libc::SIGTRAP | 0x80 => Report::Returned,
@@ -75,6 +76,7 @@ pub(super) fn detach_from_caller() {
         // SAFETY: no handler is installed.
         unsafe { libc::signal(signal, libc::SIG_IGN) };
     }
+
     let entries = std::fs::read_dir("/proc/self/fd")
         .into_iter()
         .flatten()
@@ -177,6 +179,7 @@ impl Tracee {
             iov_len: size_of_val(registers),
             iov_base: std::ptr::from_mut(registers).cast(),
         };
+
         // SAFETY: the request reads or writes at most the bytes of the vector.
         unsafe {
             self.request(
@@ -186,6 +189,7 @@ impl Tracee {
             )
         }
         .ok()?;
+
         // A 32-bit program has fewer.
         (vector.iov_len == size_of_val(registers)).then_some(())
     }
@@ -261,6 +265,7 @@ impl Tracee {
             iov_base: std::ptr::without_provenance_mut(address as usize),
             iov_len: buffer.len(),
         };
+
         // SAFETY: in this process, the call writes only to the buffer.
         match unsafe {
             libc::process_vm_readv(self.0, &raw const local, 1, &raw const remote, 1, 0)

@@ -49,6 +49,7 @@ impl Batcher {
         if self.size == 1 {
             return Some(vec![listed]);
         }
+
         let (bytes, limit) = if self.is_call {
             let bytes = listed.piece.0.iter().map(|value| value.0.len()).sum();
             (bytes, MAX_CALL_BYTES)
@@ -59,6 +60,7 @@ impl Batcher {
                 .map_or(0, |template| template.measure_arguments(&listed));
             (bytes, MAX_ARGUMENT_BYTES)
         };
+
         let follows = self
             .pieces
             .last()
@@ -68,6 +70,7 @@ impl Batcher {
         } else {
             self.finish()
         };
+
         self.pieces.push(listed);
         self.bytes += bytes;
         earlier.or_else(|| {

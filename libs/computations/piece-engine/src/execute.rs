@@ -292,6 +292,7 @@ impl Executor {
         };
         let begin = bundle.end();
         watch.choose(self, subject);
+
         loop {
             let record = self.run(
                 Job {
@@ -318,6 +319,7 @@ impl Executor {
     ) -> Result<Option<Record>> {
         let begin = bundle.end();
         out.map_or(Ok(()), |out| fs::create_dir(out).on_path("create", out))?;
+
         let finished = match job
             .template
             .fill(job.pieces, job.folders)
@@ -338,6 +340,7 @@ impl Executor {
             }
             Err(reason) => Some(Finished::without_process(reason)),
         };
+
         finished
             .map(|finished| self.store_outputs(finished, begin, out, bundle))
             .transpose()
@@ -361,6 +364,7 @@ impl Executor {
                     .map(|why| Some(Finished::without_process(why)));
             }
         };
+
         let input = child.stdin.take().zip(job.input);
         let mut counter = job.list_limit.map(ListCounter::new);
         let watch = || {
@@ -374,6 +378,7 @@ impl Executor {
         let Some((mut pipe, write_input)) = input else {
             return watch();
         };
+
         // A user's pipes have a total limit, beyond which the usual size stays.
         #[cfg(target_os = "linux")]
         let _ = rustix::pipe::fcntl_setpipe_size(&pipe, INPUT_PIPE_BYTES);
@@ -432,6 +437,7 @@ impl Executor {
             .find(|(name, _)| name == program)
             .map(|(_, path)| path.clone());
         let path = known.map_or_else(|| program.clone(), PathBuf::into_os_string);
+
         let mut command = match self.open_files {
             Some(limit) => open_files::create_limited_command(&path, limit),
             None => Command::new(path),
@@ -440,6 +446,7 @@ impl Executor {
             command.arg0(program);
         }
         command.args(arguments).process_group(0);
+
         for (name, value) in &self.variables {
             match value {
                 Some(value) => command.env(name, value),

@@ -95,6 +95,7 @@ impl<'f> Follower<'f> {
         let names = commands
             .shared()
             .map(|template| finder.list_names(template));
+
         Self {
             description,
             commands,
@@ -129,6 +130,7 @@ impl<'f> Follower<'f> {
                 shared.states.extend(state.map(|state| (name, state)));
                 state
             };
+
         for (argument, files) in inputs {
             let name = format!("{INPUT_PREFIX}{}", RawText::from(&**argument));
             add(&mut signature, name, &|known| {
@@ -137,12 +139,14 @@ impl<'f> Follower<'f> {
             self.inputs.extend(files.paths().map(remove_dots));
         }
         let settings = Some(pieces::hash_value(&signature));
+
         for file in self.list_shared_code(history) {
             let state = add(&mut signature, file.name.to_string(), &|known| {
                 fingerprint::read_path(&file.path, known)
             });
             self.code.push((file, state));
         }
+
         self.read_folders(shared);
         Basis {
             signature,
@@ -256,6 +260,7 @@ impl<'f> Follower<'f> {
         let Ok(template) = self.commands.select(&listed.piece) else {
             return vec![];
         };
+
         let values = template.list_values(listed.index, &listed.piece);
         let own_names;
         let (names, has_values) = match self.commands {
@@ -265,6 +270,7 @@ impl<'f> Follower<'f> {
                 (&own_names, false)
             }
         };
+
         let mut sights = self.list_sights(names, &values, self.commands.shared().is_some());
         for (column, value) in listed
             .piece
@@ -280,6 +286,7 @@ impl<'f> Follower<'f> {
             };
             sights.extend(Sight::of_value(value, usage, column, &sights));
         }
+
         for (position, text) in self.list_item_texts(&listed.piece).iter().enumerate() {
             sights.extend(Sight::of_value(
                 text,
@@ -288,6 +295,7 @@ impl<'f> Follower<'f> {
                 &sights,
             ));
         }
+
         self.read_sights(sights, listed.id, earlier, is_log)
     }
 
@@ -348,6 +356,7 @@ impl<'f> Follower<'f> {
     ) -> Vec<SeenPath> {
         sights.sort_by(|a, b| a.rank().cmp(&b.rank()));
         sights.dedup_by(|later, first| later.seen.path == first.seen.path);
+
         sights
             .into_iter()
             .map(|sight| match self.versions.get(&sight.seen.path) {

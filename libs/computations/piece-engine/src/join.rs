@@ -22,6 +22,7 @@ pub fn run_join(
 ) -> Result<Option<Record>> {
     let out = scratch.join("joined");
     let results = scratch.join("results");
+
     if template.uses_results() {
         remove_folder(&results);
         let mut saver = Saver::open(&results, false)?;
@@ -40,6 +41,7 @@ pub fn run_join(
             }));
         }
     }
+
     let job = Job {
         input: Some(&|pipe: &mut dyn Write| write_output(data, pipe)),
         ..Job::once(
@@ -50,6 +52,7 @@ pub fn run_join(
             },
         )
     };
+
     let record = executor.run_watched(job, watch, PieceId::JOIN, bundle);
     remove_folder(&results);
     record

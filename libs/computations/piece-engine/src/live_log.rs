@@ -83,6 +83,7 @@ impl LiveLog {
         .publish(&state.masker)
         .text
         .0;
+
         Some(RunningPiece {
             index: *index,
             label: if more == 0 {
@@ -104,6 +105,7 @@ impl LiveLog {
         if state.tail.pieces == 0 || std::mem::replace(version, state.version) == state.version {
             return None;
         }
+
         let PieceTail {
             index,
             pieces,

@@ -58,6 +58,7 @@ impl ObjectCopy {
         let seconds =
             STAMP_SECONDS.start + hash_value(version) % (STAMP_SECONDS.end - STAMP_SECONDS.start);
         let stamp = SystemTime::UNIX_EPOCH + Duration::from_secs(seconds & !1);
+
         let folder = path.parent().unwrap_or(&path).to_owned();
         *USERS
             .lock()
@@ -68,6 +69,7 @@ impl ObjectCopy {
             path: path.clone(),
             file: None,
         };
+
         for _ in 0..MAX_ATTEMPTS {
             if let Ok(file) = File::open(&path) {
                 share_file(&file)?;
@@ -79,6 +81,7 @@ impl ObjectCopy {
                 }
                 remove_if_unused(&file, &path, false);
             }
+
             let part = match fs::create_dir_all(&folder)
                 .and_then(|()| tempfile::NamedTempFile::new_in(&folder))
             {
@@ -92,9 +95,11 @@ impl ObjectCopy {
                 }
                 part => part?,
             };
+
             download(part.as_file())?;
             part.as_file().set_modified(stamp)?;
             share_file(part.as_file())?;
+
             copy.file = match part.persist_noclobber(&path) {
                 Ok(file) => Some(file),
                 Err(refused) if refused.error.kind() != io::ErrorKind::AlreadyExists => {

@@ -221,11 +221,13 @@ impl ObservedFiles {
         if paths.is_empty() {
             return observation;
         }
+
         paths.sort_by(|a, b| {
             a.0.cmp(&b.0)
                 .then_with(|| hash_quickly(&a.1).cmp(&hash_quickly(&b.1)))
         });
         paths.dedup();
+
         let mut groups: BTreeMap<u32, Vec<ObservedPath>> = BTreeMap::new();
         let first_pieces = &mut self.first_pieces.lock().first_pieces;
         if first_pieces.len() > MAX_REMEMBERED_PATHS {
@@ -241,6 +243,7 @@ impl ObservedFiles {
                 first => groups.entry(first).or_default().push(path),
             }
         }
+
         for paths in groups.into_values() {
             if paths.len() < MIN_SET_PATHS {
                 observation.paths.extend(paths);

@@ -70,6 +70,7 @@ impl PythonEnvironment {
         if let Some(pins) = pins.filter(|pins| self.has(requirements, pins)) {
             return Ok(Some(pins.to_owned()));
         }
+
         let write = |name: &str, text: &str| {
             let path = self.folder.join(name);
             fs::create_dir_all(&self.folder)
@@ -81,6 +82,7 @@ impl PythonEnvironment {
         remove_folder(&self.locate());
         // Ends uv's search for the settings of a project, which `--project` begins here and not in the working folder.
         write("uv.toml", "")?;
+
         let select = |prefix| {
             requirements
                 .lines()
@@ -94,11 +96,13 @@ impl PythonEnvironment {
                     .collect::<String>(),
             )
         };
+
         let call = UvCall {
             environment: self,
             executor,
             requirements,
         };
+
         let mut python = select(PYTHON_VERSION_PREFIX)
             .next()
             .unwrap_or("python3")
@@ -116,6 +120,7 @@ impl PythonEnvironment {
             };
             path.trim().clone_into(&mut python);
         }
+
         let create =
             format!("venv --no-project --relocatable --no-python-downloads{visible} --python");
         let folder = self.locate();
@@ -127,6 +132,7 @@ impl PythonEnvironment {
                 Ok(Some(String::new()))
             }
         };
+
         let files = [
             ("-r", write("requirements.txt", requirements)?),
             ("-c", write_lines("constraints.txt", CONSTRAINT_PREFIX)?),
@@ -144,6 +150,7 @@ impl PythonEnvironment {
             .chain(files)
             .chain(select(UV_OPTION_PREFIX).map(Path::new))
             .collect();
+
         if call.run_uv(&create, &[python.as_ref(), &folder])?.is_none()
             || run_helper("announce")?.is_none()
             || call.run_uv("pip install --python", &arguments)?.is_none()
@@ -151,6 +158,7 @@ impl PythonEnvironment {
         {
             return Ok(None);
         }
+
         let pins = match pins {
             Some(pins) => Some(pins.to_owned()),
             None => call.run_uv("pip freeze --python", &[&folder])?,
@@ -179,6 +187,7 @@ impl UvCall<'_> {
             is_in_image,
             ..
         } = self.environment;
+
         // This option also silences the answers of the other commands.
         let quiet =
             (words.starts_with("venv") || words.starts_with("pip install")).then_some("--quiet");
@@ -186,6 +195,7 @@ impl UvCall<'_> {
             .into_iter()
             .chain(quiet)
             .chain(is_in_image.then_some("--no-cache"));
+
         let mut command = vec![uv.as_path(), "--project".as_ref(), folder];
         command.extend(
             options
@@ -200,6 +210,7 @@ impl UvCall<'_> {
         let folder = &self.environment.folder;
         let command = words.iter().map(|word| RawText::from(*word)).collect();
         let template = Template::for_split(&CommandLine::Words(command))?;
+
         let variables = self.list_variables();
         let job = Job {
             variables: &variables,
@@ -211,10 +222,12 @@ impl UvCall<'_> {
                 },
             )
         };
+
         let mut bundle = BundleWriter::create(&folder.join("log"), 0)?;
         let Some(record) = self.executor.run(job, &mut bundle)? else {
             return Ok(None);
         };
+
         let mut text = vec![];
         let output = open_whole(
             bundle.file(),
@@ -228,6 +241,7 @@ impl UvCall<'_> {
         output
             .and_then(|output| output.take(limit).read_to_end(&mut text))
             .during("read the output of uv")?;
+
         if !record.is_success() {
             let lines: String = find_last_lines(&text, ERROR_LINES)
                 .iter()
@@ -247,6 +261,7 @@ impl UvCall<'_> {
                 hint,
             ));
         }
+
         if text.len() > MAX_REQUIREMENTS_BYTES {
             return Err(Error::invalid(
                 "the list of packages with their versions exceeds 1 MiB",

@@ -221,6 +221,7 @@ impl Planner {
             decisions.push((listed, decision));
             return decisions;
         };
+
         let first = self
             .open_batch
             .first()
@@ -229,6 +230,7 @@ impl Planner {
             .is_some_and(|(other, first)| (other, first.key) == (start, place.key))
             && place.position as usize == self.open_batch.len();
         let mut decisions = if continues { vec![] } else { self.end_list() };
+
         self.open_batch.push((listed, decision));
         if !continues && place.position > 0 {
             decisions.extend(self.end_list());
@@ -297,6 +299,7 @@ impl Planner {
                 cause.describe(false)
             )
         }));
+
         if self.kept_earlier > 0 && self.reuse == Reuse::DespiteChanges {
             notes.push(format!(
                 "warning: --keep-results has now kept {} despite {}; if it is part of a script, remove it there, and add --again once",
@@ -304,6 +307,7 @@ impl Planner {
                 format_count(self.kept_changes, "edit")
             ));
         }
+
         if self.lacks_outputs == Some(true) && self.writers.logs.is_empty() {
             notes.push(UNKNOWN_OUTPUTS.to_owned());
         }
@@ -311,6 +315,7 @@ impl Planner {
             notes.extend(self.causes.describe(uses_index));
         }
         notes.extend(self.collisions.and_then(|collisions| collisions.warning));
+
         (self.writers, notes)
     }
 }

@@ -91,6 +91,7 @@ impl Tracker {
     pub fn set_total(&mut self, total: u32) {
         self.status.total = total;
         self.status.earlier = None;
+
         let factor = total
             .div_ceil(self.pieces_per_cell)
             .div_ceil(MAX_CELLS)
@@ -107,6 +108,7 @@ impl Tracker {
                 .collect();
             self.pieces_per_cell *= factor;
         }
+
         self.cells
             .resize(total.div_ceil(self.pieces_per_cell) as usize, (0, 0));
     }
@@ -134,17 +136,20 @@ impl Tracker {
         self.add_usage(record);
         self.add_findings(Step::Piece(listed.index), || listed.piece.label(), record);
         self.status.memory_bytes = self.status.memory_bytes.max(record.memory_kib << 10);
+
         if !record.is_success() {
             self.status.failed += 1;
             self.cells[cell].1 += 1;
             return self.add_failure(listed.index, listed.piece.label(), record);
         }
+
         self.status.done += 1;
         if record.start != self.status.start {
             self.status.reused += 1;
             self.oldest_answer = self.oldest_answer.into_iter().chain(record.connected).min();
         }
         self.cells[cell].0 += 1;
+
         self.add_outputs(listed.index, record);
         self.seams.add(listed, record);
         self.add_size(|| listed.piece.label(), record);
@@ -162,6 +167,7 @@ impl Tracker {
         if record.stderr_bytes == 0 {
             return;
         }
+
         let output = self.status.error_output.get_or_insert_default();
         let index = if let Step::Piece(index) = step {
             Some(index)
@@ -172,6 +178,7 @@ impl Tracker {
             output.pieces += 1;
         }
         output.has_join |= index.is_none();
+
         let is_first = output.line.is_empty() || index.is_some_and(|index| index < output.index);
         if is_first && let Some(line) = record.last_lines.last() {
             output.index = index.unwrap_or_default();
@@ -188,12 +195,14 @@ impl Tracker {
             &record.sought_files,
             MAX_SOUGHT_FILES,
         );
+
         for note in &record.notes {
             if self.record_notes < MAX_RECORD_NOTES && !status.notes.contains(note) {
                 self.record_notes += 1;
                 status.notes.push(note.clone());
             }
         }
+
         if !record.is_success() {
             return;
         }
@@ -202,6 +211,7 @@ impl Tracker {
             &record.stray_files,
             MAX_STRAY_FILES,
         );
+
         // A reused record of `--join` has the start that reuses it.
         if step != Step::Join {
             let time = record.find_computed();
@@ -212,6 +222,7 @@ impl Tracker {
             );
             self.newest_start = self.newest_start.max(record.start);
         }
+
         if let Some(reason) = &record.refusal {
             let note = format!(
                 "the pods cannot observe their pieces, because {reason}; so Marea notices neither missing files nor failures within pipes"
@@ -220,6 +231,7 @@ impl Tracker {
                 status.notes.push(note);
             }
         }
+
         let Some(error) = record.pipe_error.clone() else {
             return;
         };
@@ -276,6 +288,7 @@ impl Tracker {
             status.heading_piece =
                 Some(status.heading_piece.map_or(index, |first| first.min(index)));
         }
+
         status.file_count += record.files.len() as u64;
         status.folder_count += record.folders.len() as u64;
         let files = record
@@ -478,6 +491,7 @@ impl Tracker {
             .max(self.status.seconds);
         self.status.seconds = seconds;
         self.update_rate(seconds);
+
         let size = self.pieces_per_cell;
         let total = self.status.total;
         self.status.map = self
@@ -491,6 +505,7 @@ impl Tracker {
                 _ => '#',
             })
             .collect();
+
         let samples = &mut self.status.workers;
         if samples.len() == MAX_WORKER_SAMPLES {
             *samples = samples.iter().copied().step_by(2).collect();
@@ -507,6 +522,7 @@ impl Tracker {
             status.seconds_left = None;
             return;
         }
+
         let ended = status.done + status.failed;
         if self
             .progress
@@ -522,6 +538,7 @@ impl Tracker {
         {
             self.progress.pop_front();
         }
+
         let (since, before) = self.progress[0];
         status.rate = (ended > before && seconds > since)
             .then(|| f64::from(ended - before) / (seconds - since));

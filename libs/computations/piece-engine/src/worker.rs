@@ -150,12 +150,14 @@ impl PieceWorker {
         let Some(resident) = &mut self.resident else {
             return Ok(None);
         };
+
         // With a rate or a download, the rest of the line could follow much later.
         let first_byte = if context.pacer.is_none() && context.objects.is_none() {
             next.and_then(|next| self.requests.find_first_byte(next))
         } else {
             None
         };
+
         let fault = resident.check_silence(describe_job(context, &self.live), first_byte);
         let remark = resident.remark.take();
         self.mask_findings(context, fault, remark)
@@ -210,6 +212,7 @@ impl PieceWorker {
         } else {
             0
         };
+
         let mut cpu_micros = 0;
         let mut attempts = 0;
         let mut record = loop {
@@ -224,6 +227,7 @@ impl PieceWorker {
             else {
                 return Ok(Outcome::Stopped);
             };
+
             cpu_micros += record.cpu_micros;
             if self.watch.must_repeat(subject, !record.is_success()) {
                 attempts -= 1;
@@ -231,6 +235,7 @@ impl PieceWorker {
                 self.kill_resident(context)?;
                 continue;
             }
+
             // A shell may report success although a program in its pipe was killed. A resident process has answered.
             let has_answered = record.is_success() && context.run.work.is_resident();
             if !has_answered
@@ -244,6 +249,7 @@ impl PieceWorker {
                     ..record
                 };
             }
+
             if record.is_success() || attempts > retries {
                 break Record {
                     attempts,
@@ -251,11 +257,13 @@ impl PieceWorker {
                     ..record
                 };
             }
+
             bundle.truncate(begin.offset)?;
             context
                 .executor
                 .sleep(RETRY_BACKOFF.pause_after(attempts - 1));
         };
+
         self.live.end();
         if !record.is_success() && pieces.len() > 1 {
             self.watch.discard_trace();
@@ -263,6 +271,7 @@ impl PieceWorker {
                 .truncate(begin.offset)
                 .map(|()| Outcome::Halved(pieces.len().div_ceil(2)));
         }
+
         if record.is_success() {
             inspect_output(context, pieces, &mut record, bundle)?;
         }
@@ -286,6 +295,7 @@ impl PieceWorker {
         if context.executor.is_stopped() {
             return Ok(None);
         }
+
         let executor = context.executor;
         self.live.begin(pieces, attempt, &executor.masker);
         let (_copies, pieces) =
@@ -306,6 +316,7 @@ impl PieceWorker {
                         .map(Some);
                 }
             };
+
         let pieces = &*pieces;
         let template = context
             .commands
@@ -314,6 +325,7 @@ impl PieceWorker {
                 PieceCommands::Listed => context.executor.check_shell(&template).map(|()| template),
                 PieceCommands::Same(_) => Ok(template),
             });
+
         let ran = match template {
             Ok(template) if context.run.work.is_resident() => {
                 self.ask_resident(context, &template, &pieces[0], subject, bundle)
@@ -331,6 +343,7 @@ impl PieceWorker {
                 )
                 .map(Some),
         };
+
         if pieces[0]
             .input
             .as_ref()
@@ -353,11 +366,13 @@ impl PieceWorker {
                 .iter()
                 .filter_map(|listed| Some((listed, listed.input.as_ref()?, context.inputs?)))
         };
+
         if template.uses_inputs() {
             for (listed, input, data) in inputs() {
                 input.save_files(data, &self.folders.describe().locate_inputs(listed))?;
             }
         }
+
         let write_input = |pipe: &mut dyn Write| {
             let mut joiner = OutputJoiner::default();
             inputs().try_for_each(|(_, input, data)| input.write(data, &mut joiner, pipe))
@@ -367,6 +382,7 @@ impl PieceWorker {
             .attempts
             .time_limit
             .map(|limit| limit.saturating_mul(pieces.len() as u32));
+
         let job = Job {
             template,
             pieces,
@@ -399,6 +415,7 @@ fn share_record(record: Record, pieces: &[ListedPiece]) -> Vec<Record> {
     let size = pieces.len() as u32;
     let key =
         (size > 1).then(|| hash_value(&pieces.iter().map(|listed| listed.id).collect::<Vec<_>>()));
+
     let stdout = Extent {
         bytes: 0,
         ..record.stdout
@@ -409,6 +426,7 @@ fn share_record(record: Record, pieces: &[ListedPiece]) -> Vec<Record> {
         stdout,
         ..Record::default()
     };
+
     let records = [record].into_iter().chain(std::iter::repeat(follower));
     (0..)
         .zip(pieces.iter().zip(records))

@@ -97,6 +97,7 @@ impl Collector {
         roots.extend(
             crate::working_folder::find_logical_folder().map(|folder| (folder, PathBuf::new())),
         );
+
         let mut written: Vec<WrittenMatch> = trace
             .files
             .iter()
@@ -115,6 +116,7 @@ impl Collector {
                 })
             })
             .collect();
+
         written.sort_by(|a, b| a.path.cmp(&b.path));
         written.dedup_by(|a, b| a.path == b.path);
         written
@@ -130,6 +132,7 @@ impl Collector {
                     "it wrote {shown} both into {{out}} and where --collect takes it from"
                 ));
             }
+
             fs::create_dir_all(copy.parent().unwrap_or(out))
                 .and_then(|()| {
                     let is_moved = self.removes

@@ -44,6 +44,7 @@ impl ListCounter {
             }
             self.has_text = *byte != end && (self.has_text || !byte.is_ascii_whitespace());
         }
+
         self.bytes += bytes.len() as u64;
         if self.bytes > MAX_LIST_BYTES {
             let message = format!(

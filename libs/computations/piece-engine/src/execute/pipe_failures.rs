@@ -15,6 +15,7 @@ pub(super) fn apply_pipe_failures(
     let Finished { record, stderr } = finished;
     let name =
         |failure: &PipeFailure| masker.mask_text(RawText(failure.program.clone()).to_string());
+
     // `--ok-exit` may allow the code that a shell has made of the signal.
     if let Some((failure, signal)) = failures.iter().find_map(|failure| {
         let signal = failure.signal?;
@@ -36,6 +37,7 @@ pub(super) fn apply_pipe_failures(
             .pop()
             .map(|line| format!(" ({line})"))
             .unwrap_or_default();
+
         let error = format!(
             "`{}` within a pipe ended with exit code {}",
             name(failure),

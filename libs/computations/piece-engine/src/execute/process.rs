@@ -145,6 +145,7 @@ impl<'e> Watched<'e> {
             child.stderr.take().map(OwnedFd::from),
         ];
         let pipes = pipes.map(|pipe| pipe.map(io::PipeReader::from));
+
         let began = Instant::now();
         let end_signal = open_end_signal(pid);
         Self {
@@ -179,6 +180,7 @@ impl<'e> Watched<'e> {
         if let Some((_, _, descendants)) = &self.interrupted {
             descendants.signal(Signal::KILL);
         }
+
         let stderr = self.stderr.take(&self.executor.masker);
         let used = self.child.take().expect("it is taken only here").wait();
         let exit_code = used
@@ -187,6 +189,7 @@ impl<'e> Watched<'e> {
             .and_then(|used| u8::try_from(used.status.code()?).ok());
         let exit_code = exit_code.filter(|code| attempts.ok_exits.contains(*code));
         let has_succeeded = exit_code.is_some();
+
         let leftover = has_ended_by_itself
             .then(|| self.end_leftovers(has_succeeded))
             .flatten();
@@ -196,6 +199,7 @@ impl<'e> Watched<'e> {
             cpu_micros,
             memory_kib,
         } = followed.and(used.during(WATCH))?;
+
         let ending = match (self.interrupted, status.code()) {
             (Some((Interruption::Stopped, ..)), _) => return Ok(None),
             (Some((Interruption::Failed(ending), ..)), _) => ending,
@@ -203,6 +207,7 @@ impl<'e> Watched<'e> {
             (None, Some(code)) => Ending::Exit(code),
             (None, None) => Ending::Signal(status.signal().unwrap_or_default()),
         };
+
         let micros = self
             .ended
             .unwrap_or_else(Instant::now)
@@ -243,6 +248,7 @@ impl<'e> Watched<'e> {
             }
             std::thread::sleep(backoff.next_pause());
         }
+
         let is_writing = self.pipes.iter().flatten().any(|pipe| {
             let mut polled = [PollFd::new(pipe, PollFlags::IN)];
             poll(&mut polled, Some(&Timespec::default())).is_ok()
@@ -259,11 +265,13 @@ impl<'e> Watched<'e> {
         let mut backoff = END_BACKOFF;
         let mut memory_backoff = MEMORY_BACKOFF;
         let mut next_measurement = self.began + memory_backoff.next_pause();
+
         loop {
             if Instant::now() > next_measurement {
                 self.memory_kib = self.memory_kib.max(measure_memory(self.pid));
                 next_measurement = Instant::now() + memory_backoff.next_pause();
             }
+
             let is_silent = self.pipes.iter().all(Option::is_none);
             let timeout = match self.ended {
                 Some(ended) if is_silent || ended.elapsed() > LINGER_TIME => {
@@ -272,6 +280,7 @@ impl<'e> Watched<'e> {
                 None if is_silent && self.end_signal.is_none() => backoff.next_pause(),
                 _ => CHECK_INTERVAL,
             };
+
             if self.short_reads >= CHATTY_READS {
                 std::thread::sleep(CHATTY_PAUSE);
             }
@@ -279,6 +288,7 @@ impl<'e> Watched<'e> {
             for pipe in (0..2).filter(|pipe| ready[*pipe]) {
                 self.copy_output(pipe, &mut buffer, output)?;
             }
+
             if self.ended.is_none()
                 && (ready[2] || self.end_signal.is_none() || ready == [false; 3])
             {
@@ -293,6 +303,7 @@ impl<'e> Watched<'e> {
     /// Returns whether each pipe has data, and whether the process has ended.
     fn await_events(&self, timeout: Duration) -> io::Result<[bool; 3]> {
         use std::os::fd::AsFd as _;
+
         let [stdout, stderr] = self
             .pipes
             .each_ref()
@@ -303,6 +314,7 @@ impl<'e> Watched<'e> {
             None
         };
         let sources = [stdout, stderr, end_signal];
+
         let mut polled: Vec<_> = sources
             .iter()
             .flatten()
@@ -318,6 +330,7 @@ impl<'e> Watched<'e> {
             Ok(_) | Err(Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
+
         let mut events = polled.iter().map(|fd| !fd.revents().is_empty());
         Ok(sources.map(|source| source.is_some() && events.next() == Some(true)))
     }
@@ -331,12 +344,14 @@ impl<'e> Watched<'e> {
         let Some(reader) = &mut self.pipes[pipe] else {
             return Ok(());
         };
+
         let length = reader.read(buffer).during(WATCH)?;
         self.short_reads = if (1..CHATTY_BYTES).contains(&length) {
             self.short_reads.saturating_add(1)
         } else {
             0
         };
+
         let stream = if pipe == 0 {
             Stream::Stdout
         } else {
@@ -347,6 +362,7 @@ impl<'e> Watched<'e> {
             (bytes, Stream::Stdout) => output(bytes)?,
             (bytes, Stream::Stderr) => self.stderr.append(bytes),
         }
+
         if length > 0
             && let Some(live) = &self.live
         {
@@ -377,6 +393,7 @@ impl<'e> Watched<'e> {
         } else {
             WaitIdOptions::STOPPED | WaitIdOptions::NOHANG
         };
+
         let Some(state) = rustix::io::retry_on_intr(|| {
             waitid(
                 WaitId::Pid(self.pid),
@@ -386,6 +403,7 @@ impl<'e> Watched<'e> {
         else {
             return Ok(());
         };
+
         match state.stopping_signal().map(Signal::from_named_raw) {
             None => self.ended = Some(Instant::now()),
             Some(Some(Signal::TTIN | Signal::TTOU)) => {

@@ -26,6 +26,7 @@ impl Executor {
         let Some(name) = template.program() else {
             return Ok(());
         };
+
         let found = if name.0.contains(&b'/') {
             Some(name.as_path().to_owned())
         } else {
@@ -134,6 +135,7 @@ impl Executor {
                 .to_owned(),
         );
         let is_own_program = !template.is_shell() && template.program().is_none();
+
         let (fault, hint) = match Errno::from_io_error(&error) {
             Some(Errno::TOOBIG) => return Ok("the command is too long for the system".to_owned()),
             Some(Errno::NOENT) if is_own_program => {
@@ -161,6 +163,7 @@ impl Executor {
             None if error.kind() == io::ErrorKind::Other => return Ok(error.to_string()),
             _ => return Err(error).during(&format!("start `{program}`")),
         };
+
         Err(Error::invalid(
             format!("`{program}` cannot start: {fault}"),
             hint,

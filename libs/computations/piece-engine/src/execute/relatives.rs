@@ -248,6 +248,7 @@ pub(super) fn read_activity(root: Pid) -> Activity {
     let read = |path: PathBuf| fs::read_to_string(path).unwrap_or_default();
     let mut readers = 0;
     let mut has_other_threads = false;
+
     for thread in list_tree(root).into_iter().flat_map(list_threads) {
         // The fourth argument of futex(2) and epoll_wait(2) is the time limit.
         let read_limit = || {
@@ -274,6 +275,7 @@ pub(super) fn read_activity(root: Pid) -> Activity {
             _ => return Activity::Other,
         }
     }
+
     if readers == 0 {
         Activity::Other
     } else {

@@ -85,6 +85,7 @@ impl RequestWriter {
             "batch": run.options.batch,
             "concurrency": run.options.count_calls(),
         });
+
         invocation.words.truncate(1);
         invocation
             .words
@@ -118,6 +119,7 @@ impl RequestWriter {
             }
         }
         .expect("texts are valid JSON");
+
         line.push(b'\n');
         line
     }

@@ -93,6 +93,7 @@ impl Resident {
                     .map(Err);
             }
         };
+
         Ok(Ok(Self {
             protocol,
             pipes: Some(Pipes::new(child, protocol)?),
@@ -145,6 +146,7 @@ impl Resident {
                 return self.fail(job, failure, Instant::now());
             }
         }
+
         self.refuse_waiting_line(job)?;
         let began = Instant::now();
         let rest = &line[usize::from(self.sent.take().is_some())..];
@@ -152,6 +154,7 @@ impl Resident {
         if waited == Waited::Idle {
             waited = self.end_input(job, began)?;
         }
+
         let (answer, rest) = match &mut self.pipes {
             Some(pipes) if waited == Waited::Reached => pipes.take_line(),
             _ => return self.fail(job, Failure::Waiting(waited, job.time_limit), began),
@@ -163,6 +166,7 @@ impl Resident {
                 began,
             );
         }
+
         self.answers += 1;
         let mut finished = self.end_attempt(job);
         finished.record.micros = began.elapsed().as_micros() as u64;
@@ -181,6 +185,7 @@ impl Resident {
             }
             _ => Waited::Reached,
         };
+
         let pipes = match &mut self.pipes {
             Some(pipes) if waited == Waited::Reached => pipes,
             _ => return Ok(Some(Failure::Waiting(waited, limit))),
@@ -189,6 +194,7 @@ impl Resident {
             self.idle_activity = silence::await_idle_activity(job, pipes.pid);
             return Ok(None);
         }
+
         let (line, _) = pipes.take_line();
         let reason = format!(
             "it printed a line before it read a piece, {}; with --persistent, print only answers to standard output, \
@@ -210,6 +216,7 @@ impl Resident {
             job.time_limit
                 .map(|limit| limit.saturating_sub(began.elapsed())),
         )?;
+
         match waited {
             Waited::Reached if closed.elapsed() < FLUSH_TIME && self.answers == 0 => {
                 Err(Error::invalid(
@@ -235,6 +242,7 @@ impl Resident {
         else {
             return Ok(None);
         };
+
         let record = &mut finished.record;
         record.micros = began.elapsed().as_micros() as u64;
         record.ending = match (failure, record.ending.clone()) {
@@ -263,6 +271,7 @@ impl Resident {
             }
             (_, ending) => ending,
         };
+
         Ok(Some((finished, output)))
     }
 
@@ -274,6 +283,7 @@ impl Resident {
                 vec![],
             )));
         };
+
         // At the end of its input, the process would take a first byte for a whole value.
         let patience = if self.sent.is_some() && !pipes.has_ended() {
             Duration::ZERO
@@ -283,6 +293,7 @@ impl Resident {
         if !patience.is_zero() && !job.executor.is_stopped() {
             pipes.close_input();
         }
+
         let Pipes {
             child,
             stderr,
@@ -292,6 +303,7 @@ impl Resident {
         } = pipes;
         let mut watched = Watched::new(child, job.executor, Some(job.live));
         watched.stderr = stderr;
+
         let finished = watched.finish(
             Attempts {
                 time_limit: Some(patience),
@@ -306,6 +318,7 @@ impl Resident {
                 Ok(())
             },
         )?;
+
         drop(input);
         Ok(finished.map(|mut finished| {
             finished.record.cpu_micros = finished.record.cpu_micros.saturating_sub(self.cpu_micros);

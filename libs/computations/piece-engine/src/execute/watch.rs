@@ -230,6 +230,7 @@ impl CommandWatch {
         if !self.is_wanted || !self.start_tracer(executor) {
             return;
         }
+
         let keeps_privileges = self.tracer.as_ref().is_some_and(Tracer::keeps_privileges);
         let state = &mut *self.policy.state.lock();
         let known = match subject.owner {
@@ -249,6 +250,7 @@ impl CommandWatch {
                         .clone(),
                 })
         });
+
         // `--collect` would miss the files that are not seen.
         if obstacle.is_none() && self.collects() {
             obstacle = subject
@@ -256,6 +258,7 @@ impl CommandWatch {
                 .iter()
                 .find_map(|program| find_blind_spot(program));
         }
+
         match obstacle {
             Some(reason) => {
                 self.policy
@@ -326,6 +329,7 @@ impl CommandWatch {
         let Some(tracer) = &mut self.tracer else {
             return false;
         };
+
         let trace = self.trace.get_mut();
         // `--collect` would miss the files that were not seen.
         let blind_spot = if collects {
@@ -333,6 +337,7 @@ impl CommandWatch {
         } else {
             None
         };
+
         let state = &mut *self.policy.state.lock();
         let event = "the attempts that had begun ran again unobserved, which costs no retry but repeats their side effects";
         if let Some(reason) = trace.obstacle.take().or(blind_spot) {
@@ -348,6 +353,7 @@ impl CommandWatch {
         } else {
             return false;
         }
+
         self.is_observed = false;
         self.discard_trace();
         true
@@ -398,6 +404,7 @@ impl WatchedAttempt<'_> {
             has_connected,
             ..
         } = self.watch;
+
         let mut trace = trace.borrow_mut();
         self.watch
             .tracer()
@@ -405,12 +412,14 @@ impl WatchedAttempt<'_> {
             .for_each(|tracer| trace.extend(tracer.take_trace()));
         has_connected.set(has_connected.get() || trace.has_connected);
         finished.record.connected = has_connected.get().then(|| read_clock() / 1_000);
+
         hide_secrets(&mut trace, masker);
         self.watch
             .opening
             .borrow_mut()
             .iter_mut()
             .for_each(|opening| hide_secrets(opening, masker));
+
         if let Some(obstacle) = &trace.obstacle {
             finished.record.ending = Ending::Other(obstacle.clone());
         }
@@ -418,6 +427,7 @@ impl WatchedAttempt<'_> {
         if finished.record.is_success() {
             apply_pipe_failures(&failures, finished, policy.pipefail, masker);
         }
+
         if finished.record.is_success() && self.watch.collects() {
             let written = if self.watch.is_observed {
                 policy.collector.select_written(&trace)

@@ -177,6 +177,7 @@ impl CodeSearch<'_> {
         let folder = name.fill_folder(values);
         let is_named = self.depth == 0 && name.is_whole && folder.as_os_str().is_empty();
         let pattern = name.fill_pattern(values);
+
         match name.kind {
             // As in `for part in lib/*.sh; do . "$part"; done`.
             NameKind::Sourced | NameKind::Script(_) if pattern.is_some() => {
@@ -318,6 +319,7 @@ impl CodeSearch<'_> {
         let Some(language) = language.or_else(|| Language::of_file(path)) else {
             return;
         };
+
         let is_link = path.is_symlink();
         let real = if is_link {
             self.shorten(&fs::canonicalize(path).unwrap_or_default())
@@ -325,6 +327,7 @@ impl CodeSearch<'_> {
             path.to_owned()
         };
         let home = real.parent().unwrap_or(Path::new(""));
+
         match language {
             Language::Python => {
                 let mut roots = self.list_python_roots(home, name, folder);
@@ -371,6 +374,7 @@ impl CodeSearch<'_> {
                 "has syntax that Marea cannot read",
             );
         };
+
         for name in names
             .unknown
             .iter()
@@ -378,6 +382,7 @@ impl CodeSearch<'_> {
         {
             self.note_unfollowed(path, &name.source.to_string(), "computes that name");
         }
+
         // Of a script elsewhere, such as the starter of a version manager, only `source` counts.
         let is_own =
             fs::canonicalize(path).is_ok_and(|real| real.starts_with(&self.finder.working_folder));
@@ -422,11 +427,13 @@ impl CodeSearch<'_> {
                 split_folders(&name.module_path).flat_map(|root| [folder.join(&root), root]),
             );
         }
+
         // `--call` loads a file of a package as a part of it.
         let packages = home
             .ancestors()
             .take_while(|folder| !folder.is_empty() && folder.join("__init__.py").is_file());
         roots.extend(packages.last().and_then(Path::parent).map(Path::to_owned));
+
         // The project may be installed in place.
         if ["pyproject.toml", "setup.py"]
             .iter()

@@ -94,6 +94,7 @@ pub(crate) fn read_file(
     if let Some(known) = known.filter(|known| known.stamp == stamp && !known.is_recent) {
         return known;
     }
+
     // Asked first: a write during the reading must not be overlooked.
     let is_recent = is_recent(stat);
     let bytes = stat.bytes;
@@ -107,6 +108,7 @@ pub(crate) fn read_file(
     } else {
         hash_numbers(stat.modified.into())
     };
+
     Fingerprint {
         content: content.unwrap_or(bytes),
         modified,
@@ -174,6 +176,7 @@ pub(super) fn read_files<'p>(
         );
         hash.update(&number.to_le_bytes());
     };
+
     let mut whole = Fingerprint::default();
     let mut writes = Xxh3Default::new();
     let mut stamps = Xxh3Default::new();
@@ -185,9 +188,11 @@ pub(super) fn read_files<'p>(
         whole.is_recent |= is_recent(FileStat::from(&about));
     }
     whole.stamp = join_stamps(writes.digest(), stamps.digest());
+
     if let Some(known) = known.filter(|known| known.stamp == whole.stamp && !known.is_recent) {
         return known;
     }
+
     let mut contents = Xxh3Default::new();
     for (path, about) in files() {
         let file = read_file(path, &about, None, choose_limit(whole.bytes));

@@ -92,6 +92,7 @@ impl FolderListing {
             .filter_map(|path| Some((path, fs::metadata(path).ok()?)))
             .collect();
         let limit = choose_limit(files.iter().map(|(_, about)| about.len()).sum());
+
         files
             .into_iter()
             .map(|(path, about)| {
@@ -138,11 +139,13 @@ impl FolderListing {
             .map(|(name, _, state)| (name, state))
             .collect();
         let has_only_outputs = self.files.values().any(ListedFile::is_output) && !self.has_inputs();
+
         let mut lost = vec![];
         let mut has_changed = false;
         self.files.retain(|name, file| {
             let state = now.remove(name);
             let is_same = state.is_some_and(|state| state.identify() == file.state.identify());
+
             // It may be something that the first piece has downloaded for all.
             if state.is_some()
                 && !is_same
@@ -152,10 +155,12 @@ impl FolderListing {
             {
                 file.role = FileRole::Suspect;
             }
+
             let FileRole::Output(owners) = &file.role else {
                 has_changed |= !is_same;
                 return state.map(|state| file.state = state).is_some();
             };
+
             let kind = if state.is_some() {
                 CauseKind::OutputChanged
             } else {
@@ -166,11 +171,13 @@ impl FolderListing {
                 let path = folder.join(name.as_path()).as_path().into();
                 lost.push(((owner.piece, owner.start), Cause { kind, path }));
             }
+
             if is_same && let Some(state) = state {
                 file.state = state;
             }
             state.is_some() || !owners.is_empty()
         });
+
         has_changed |= !now.is_empty() && !has_only_outputs;
         let role = if has_only_outputs {
             FileRole::Output(vec![])
@@ -186,6 +193,7 @@ impl FolderListing {
                 },
             )
         }));
+
         if has_changed {
             self.update_version();
         }
@@ -220,9 +228,11 @@ impl FolderListing {
         if written.is_empty() {
             return Ok(None);
         }
+
         let pieces = find_candidates(&mut written, data, start)?;
         // The next start takes the other files for somebody else's.
         written.retain(|file| !file.candidates.is_empty());
+
         let has_inputs = self.has_inputs();
         let new = written
             .iter()
@@ -232,6 +242,7 @@ impl FolderListing {
             .iter()
             .filter(|file| file.has_name_of_piece())
             .count();
+
         let mut changed = None;
         for file in written {
             let before = self.files.remove(&file.name);
@@ -240,6 +251,7 @@ impl FolderListing {
                 Some(FileRole::Input) => file.has_name_of_piece() && named >= MIN_REWRITTEN_OUTPUTS,
                 Some(FileRole::Suspect | FileRole::Output(_)) => true,
             };
+
             if !is_output
                 && before
                     .as_ref()
@@ -247,6 +259,7 @@ impl FolderListing {
             {
                 changed = Some(folder.join(file.name.as_path()).as_path().into());
             }
+
             let role = if is_output {
                 FileRole::Output(list_owners(&file, before))
             } else {
@@ -260,6 +273,7 @@ impl FolderListing {
                 },
             );
         }
+
         if changed.is_some() {
             self.disturbed = start;
             self.update_version();
@@ -298,6 +312,7 @@ fn find_candidates(written: &mut [WrittenFile], data: &dyn RunData, start: Start
         let Some(record) = record.filter(|record| record.start == start) else {
             continue;
         };
+
         pieces += 1;
         let stem = listed
             .piece
@@ -306,6 +321,7 @@ fn find_candidates(written: &mut [WrittenFile], data: &dyn RunData, start: Start
             .file_stem()
             .unwrap_or_default()
             .as_encoded_bytes();
+
         let first = written.partition_point(|file| file.time.1 < record.began);
         for file in written[first..]
             .iter_mut()
@@ -352,6 +368,7 @@ fn list_owners(file: &WrittenFile, before: Option<ListedFile>) -> Vec<FileOwner>
         .iter()
         .filter(|owner| owner.has_name || !file.has_name_of_piece());
     let mut owners: Vec<FileOwner> = candidates.cloned().collect();
+
     if let Some(ListedFile {
         state,
         role: FileRole::Output(earlier),

@@ -29,6 +29,7 @@ pub(super) fn find_python_imports(
     let mut lines = text
         .lines()
         .map(|line| line.split('#').next().unwrap_or_default());
+
     while let Some(line) = lines.next() {
         let mut line = line.to_owned();
         let may_continue =
@@ -37,6 +38,7 @@ pub(super) fn find_python_imports(
             let Some(next) = lines.next() else { break };
             line.extend([" ", next]);
         }
+
         for statement in line.split(';') {
             add_calls(statement, home, roots, &mut imports);
             // As in `try: import fast`.
@@ -77,16 +79,19 @@ fn list_modules(statement: &str) -> Vec<String> {
         });
         names.map(str::to_owned).collect()
     };
+
     let statement = statement.trim();
     if let Some(names) = statement.strip_prefix("import ") {
         return list(names);
     }
+
     let Some((module, names)) = statement
         .strip_prefix("from ")
         .and_then(|rest| rest.split_once(" import"))
     else {
         return vec![];
     };
+
     let module = module.trim();
     let dot = if module.ends_with('.') { "" } else { "." };
     list(names)
@@ -114,6 +119,7 @@ fn add_calls(statement: &str, home: &Path, roots: &mut Vec<PathBuf>, imports: &m
             .and_then(|rest| rest.split(']').next()?.parse::<u8>().ok());
         let steps = steps.saturating_sub(1) + usize::from(index.unwrap_or_default());
         let of_file = (0..steps).fold(home.to_owned(), |path, _| leave_folder(&path, ".."));
+
         // A variable often stands for the folder of the script.
         let bases = if statement.contains("__file__") {
             vec![of_file]
@@ -122,6 +128,7 @@ fn add_calls(statement: &str, home: &Path, roots: &mut Vec<PathBuf>, imports: &m
         } else {
             vec![PathBuf::new()]
         };
+
         let is_known =
             statement.contains("__file__") || statement.contains("cwd(") || !texts.is_empty();
         let found = bases.into_iter().map(|base| {
@@ -133,12 +140,14 @@ fn add_calls(statement: &str, home: &Path, roots: &mut Vec<PathBuf>, imports: &m
                 }
             })
         });
+
         let known = roots.len();
         roots.extend(found.filter(|root| is_known && Path::new(".").join(root).is_dir()));
         imports
             .computed
             .extend((roots.len() == known).then_some("sys.path"));
     }
+
     for call in [
         "import_module(",
         "__import__(",
@@ -148,6 +157,7 @@ fn add_calls(statement: &str, home: &Path, roots: &mut Vec<PathBuf>, imports: &m
         let Some((_, argument)) = statement.split_once(call) else {
             continue;
         };
+
         let name = list_quoted(argument).into_iter().next().filter(|name| {
             call.contains("import") && argument.get(1..).is_some_and(|rest| rest.starts_with(name))
         });
@@ -179,6 +189,7 @@ pub(super) fn find_module(module: &str, roots: &[PathBuf]) -> Vec<PathBuf> {
                         .chars()
                         .all(|c| c.is_alphanumeric() || "_-".contains(c))
             });
+
             for part in parts {
                 path.push(part);
                 files.extend(
@@ -200,11 +211,13 @@ pub(super) fn find_r_sources(text: &str) -> Vec<Option<PathBuf>> {
         .map(|line| line.split('#').next().unwrap_or_default())
         .collect();
     let code = code.join(" ");
+
     code.match_indices("source")
         .filter(|(at, _)| !code[..*at].ends_with(|c: char| c.is_alphanumeric() || c == '_'))
         .filter_map(|(at, name)| {
             let arguments = code[at + name.len()..].trim_start().strip_prefix('(')?;
             let arguments = arguments.split(')').next().unwrap_or_default();
+
             // As in `file.path("R", "util.R")`. Further arguments, such as an encoding, are no part of the path.
             let texts = list_quoted(arguments)
                 .into_iter()

@@ -64,6 +64,7 @@ impl NamedFiles {
             self.0
                 .note_unfollowed(&name.source, "only the shell knows its value")
         });
+
         for name in names.known.iter().filter(|name| name.is_shared()) {
             let path = name.fill_path(&[]);
             let pattern = name.fill_pattern(&[]);
@@ -100,6 +101,7 @@ impl NamedFiles {
         let values = pieces
             .take_while(|_| !names.is_empty())
             .map(|listed| template.list_values(listed.index, &listed.piece));
+
         let mut seen = HashSet::new();
         let files = values.flat_map(|values| {
             let loaded = names.iter().flat_map(|name| self.find_code(name, &values));
@@ -112,6 +114,7 @@ impl NamedFiles {
                 })
                 .collect::<Vec<_>>()
         });
+
         files
             .filter(|file| seen.insert(file.path.clone()))
             .filter(|file| {

@@ -182,6 +182,7 @@ impl<'r> PathReader<'r> {
         } else {
             fs::metadata(path).ok()
         };
+
         let state = match (&target, about) {
             (Target::Pattern, _) => {
                 self.read_set(&seen, piece, known, || self.list_matches(&seen.path))
@@ -209,6 +210,7 @@ impl<'r> PathReader<'r> {
             }
             _ => Ok(None),
         };
+
         match state {
             Ok(state) => SeenPath { state, ..seen },
             Err(()) => SeenPath {
@@ -228,6 +230,7 @@ impl<'r> PathReader<'r> {
         if !seen.is_shared && about.len() < REMEMBERED_BYTES {
             return fingerprint::read_file(path, about, known, fingerprint::MAX_COMPARED_BYTES);
         }
+
         let stamp = fingerprint::stamp_file(about);
         let remembered = self
             .remembered
@@ -236,6 +239,7 @@ impl<'r> PathReader<'r> {
             .and_then(|known| known.state.ok().flatten());
         let known = remembered.filter(|state| state.stamp == stamp).or(known);
         let state = fingerprint::read_file(path, about, known, fingerprint::MAX_COMPARED_BYTES);
+
         if remembered != Some(state) {
             self.remember(
                 &seen.path,
@@ -272,11 +276,13 @@ impl<'r> PathReader<'r> {
         {
             return last.state;
         }
+
         let known = last.and_then(|last| last.state.ok().flatten()).or(known);
         let state = list().ok_or(()).map(|files| {
             let paths = files.iter().map(PathBuf::as_path);
             Some(fingerprint::read_files(paths, Path::new(""), known))
         });
+
         let piece = Some(piece).filter(|piece| last.is_none_or(|last| last.piece == Some(*piece)));
         // Small folders are always read.
         let rest = began
@@ -306,6 +312,7 @@ impl<'r> PathReader<'r> {
             }
             return None;
         }
+
         let is_scratch = [std::env::temp_dir(), "/tmp".into()]
             .iter()
             .any(|path| fs::canonicalize(path).is_ok_and(|path| path == real));
@@ -316,6 +323,7 @@ impl<'r> PathReader<'r> {
         {
             return None;
         }
+
         let mut files = vec![];
         if !self.add_files(folder, &mut files) {
             self.note_too_large(&folder.into());

@@ -70,12 +70,14 @@ impl ExplainedPath {
             "node_modules",
             "pyvenv.cfg",
         ];
+
         let path = self.path.as_path();
         let is_installed = INSTALLED.iter().any(|folder| path.starts_with(folder))
             || path
                 .iter()
                 .any(|name| PACKAGES.iter().any(|folder| name == *folder))
             || (path.is_absolute() && path.iter().any(|name| name == "bin" || name == "lib"));
+
         match self.usage {
             PathUse::System | PathUse::Searched => true,
             PathUse::LookedUp => !self.path.0.contains(&b'>') && !self.path.0.starts_with(b"$"),
@@ -105,6 +107,7 @@ impl RunInspector {
             .read_description()?
             .ok_or_else(|| Error::invalid("the run has no pieces yet", ""))?;
         let memory = Memory::read(folder, &description)?;
+
         let given = &memory.last_start;
         let start = StartFacts {
             ignored: [&given.ignored, ignored].concat(),
@@ -123,6 +126,7 @@ impl RunInspector {
             given: given.given.clone(),
             key: memory.key.unwrap_or_default(),
         };
+
         let files = ObservedFiles::open(surroundings, memory.writes.clone())?;
         Ok(Self {
             folder: folder.clone(),
@@ -302,6 +306,7 @@ impl RunInspector {
             own: &self.own,
             removed: &self.find_removed_files()?,
         };
+
         let arguments: Vec<PathBuf> = self
             .memory
             .last_start
@@ -309,6 +314,7 @@ impl RunInspector {
             .iter()
             .map(|path| path.as_path().to_owned())
             .collect();
+
         // The records show which files are gone.
         Ok(search
             .find(&arguments)

@@ -90,17 +90,20 @@ impl GrowingFeed<'_> {
                 is_reused: decision != Decision::Run,
             };
             self.plan.append(&planned)?;
+
             pool.tracker.lock().set_total(planned.listed.index + 1);
             decision
                 .record()
                 .into_iter()
                 .for_each(|record| pool.count_record(&planned.listed, record));
+
             match decision {
                 Decision::Run => self.ready.extend(self.batcher.push(planned.listed)),
                 Decision::Reuse(_) => {}
                 Decision::Refresh(record) => pool.add_records([record]),
             }
         }
+
         self.plan.flush()
     }
 
@@ -163,6 +166,7 @@ impl Feed for GrowingFeed<'_> {
                 Err(RecvTimeoutError::Disconnected) => self.end_list(pool)?,
             }
         }
+
         Ok(self.ready.pop_front().map_or(Next::End, Next::Pieces))
     }
 }

@@ -25,6 +25,7 @@ pub(super) fn join_pieces(pool: &Pool<'_>, data: &LocalData, template: &Template
         &(&pool.context.run.options.join, &[0; 0][..]),
     );
     let stamp = pool.tracker.lock().stamp_join(hash_value(&signature));
+
     let record = match find_joined(
         data.list_joins()?,
         stamp,
@@ -50,6 +51,7 @@ pub(super) fn join_pieces(pool: &Pool<'_>, data: &LocalData, template: &Template
             record
         }
     };
+
     let record = Record {
         id: PieceId::JOIN,
         stamp,
@@ -57,6 +59,7 @@ pub(super) fn join_pieces(pool: &Pool<'_>, data: &LocalData, template: &Template
         edition: pool.edition,
         ..record
     };
+
     pool.tracker.lock().add_join(&record);
     pool.add_records([record]);
     Ok(true)
@@ -73,6 +76,7 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         .remove(0);
     let before = read_named(pool, template, &[]);
     let mut watch = CommandWatch::new(&pool.run.policy);
+
     pool.active.store(1, Ordering::Relaxed);
     let record = run_join(
         pool.context.executor,
@@ -86,9 +90,11 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
     let Some(record) = record? else {
         return Ok(None);
     };
+
     pool.files
         .named
         .settle_join(&mut pool.memory.lock().shared, record.began);
+
     let program = template.find_searched_program();
     let listed = &ListedPiece {
         id: PieceId::JOIN,
@@ -107,6 +113,7 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         began: crate::clock::read_clock(),
         has_failed: !record.is_success(),
     };
+
     let observed = watch
         .take_trace()
         .map(|trace| Recorder::new(&pool.files.observed, false).record(&piece, trace));
@@ -115,6 +122,7 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         environment: pool.files.environment(),
         ..record
     };
+
     if !record.is_fully_observed() {
         pool.files.note_unobserved();
         let earlier = data

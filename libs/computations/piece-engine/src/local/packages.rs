@@ -45,6 +45,7 @@ impl LocalPackages {
         {
             return Ok(true);
         }
+
         announce();
         let installed = self
             .environment

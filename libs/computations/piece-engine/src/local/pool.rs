@@ -129,6 +129,7 @@ impl<'p> Pool<'p> {
             ];
             self.note_error(work());
         });
+
         self.note_error(self.commit().and_then(|()| self.write_tails(true)));
         self.error.lock().take().map_or(Ok(()), Err)
     }
@@ -214,6 +215,7 @@ impl<'p> Pool<'p> {
             // The origins of the files of stopped pieces need their sets.
             return self.files.observed.write_sets();
         }
+
         let mut memory = self.memory.lock();
         let obstacles = self.run.policy.read_obstacles();
         let has_new_obstacle =
@@ -229,6 +231,7 @@ impl<'p> Pool<'p> {
         {
             memory.write(self.folder)?;
         }
+
         self.files.observed.write_sets()?;
         let bundles = records
             .iter()
@@ -243,6 +246,7 @@ impl<'p> Pool<'p> {
                 .and_then(|bundle| bundle.sync_data())
                 .on_path("write", &path)?;
         }
+
         let mut journal = self.journal.lock();
         journal
             .append(&records)
@@ -256,6 +260,7 @@ impl<'p> Pool<'p> {
             .take()
             .or_else(|| self.files.named.find_changed_code().cloned());
         let Some(path) = changed.clone() else { return };
+
         let seen = SeenPath {
             path,
             usage: Usage::Input,
@@ -263,6 +268,7 @@ impl<'p> Pool<'p> {
             change: Change::Unexplained,
             ..SeenPath::default()
         };
+
         // The others list the state in which they have read it.
         for record in records
             .iter_mut()

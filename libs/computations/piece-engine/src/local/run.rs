@@ -121,6 +121,7 @@ impl LocalRun {
                 .iter()
                 .map(|(name, value)| (name.into(), Some(value.into()))),
         );
+
         let path = given
             .get("PATH")
             .map(Into::into)
@@ -132,6 +133,7 @@ impl LocalRun {
                 .into_iter()
                 .flatten(),
         );
+
         let executor = Executor::new(variables)
             .for_workers(workers)
             .hiding(&description.options.secret);
@@ -215,6 +217,7 @@ impl LocalRun {
         let lock = folder.lock(&self.description.name)?;
         folder.remove_file(STOP_FILE)?;
         let is_new = !folder.exists();
+
         let result = std::thread::scope(|scope| {
             let (sender, ended) = mpsc::channel();
             let printer = stream.map(|output| {
@@ -230,10 +233,12 @@ impl LocalRun {
                 _ => result,
             }
         });
+
         if self.executor.is_stopped() {
             self.executor.kill_orphans();
         }
         remove_folder(&folder.join("tmp"));
+
         if result.is_err()
             && is_new
             && folder
@@ -261,6 +266,7 @@ impl LocalRun {
             self.open_plan(folder, Some(&index), &commands.pieces, &kind, true)?;
         let (mut planned, growing) =
             self.plan(folder, &mut pieces, &index, opening, &files, stream)?;
+
         let LocalPieces {
             list,
             more,
@@ -268,9 +274,11 @@ impl LocalRun {
             objects,
         } = pieces;
         drop(list);
+
         planned.tracker.status.phase = Phase::Running;
         folder.write_status(planned.tracker.update(0))?;
         report(&planned.tracker.status);
+
         let pacer = self
             .description
             .options
@@ -289,6 +297,7 @@ impl LocalRun {
                 .map(|objects| objects as &dyn ObjectSource),
             memory_limit: None,
         };
+
         let pool = Pool::new(self, context, folder, &files, planned);
         let ran = pool.supervise(report, || match more.zip(growing) {
             Some((lines, growing)) => self.run_growing(&pool, lines, growing, &kind, &index),
@@ -307,6 +316,7 @@ impl LocalRun {
                 )
             }
         });
+
         drop(index);
         pool.stream.lock().0 = None;
         let ran = ran.and_then(|()| self.finish(&pool, commands.join.as_ref(), report));
@@ -315,6 +325,7 @@ impl LocalRun {
             status.phase = Phase::Failed;
             status.error = Some(error.to_string());
         }
+
         let status = pool.read_status();
         // For the last notes.
         report(&status);
@@ -342,6 +353,7 @@ impl LocalRun {
             ready: VecDeque::new(),
             last_line: None,
         };
+
         run_pieces(pool, &mut feed, self.workers, kind, earlier)?;
         if feed.lines.is_some() && self.stopped().is_some() {
             self.end_early(pool);
@@ -360,11 +372,13 @@ impl LocalRun {
         if pool.tracker.lock().status.count_unfinished() > 0 {
             self.end_early(pool);
         }
+
         taint_race_losers(pool)?;
         let mut data = pool.folder.open_data()?;
         let changes = self.note_changes(pool, &data)?;
         pool.tracker.lock().end_pieces(&data, join.is_some())?;
         refuse_stale(pool, &changes);
+
         let is_joining = pool.tracker.lock().status.phase == Phase::Joining;
         if is_joining && let Some(template) = join {
             pool.supervise(report, || {
@@ -377,12 +391,14 @@ impl LocalRun {
             refuse_stale(pool, &changes);
             data = pool.folder.open_data()?;
         }
+
         pool.add_notes(
             self.policy
                 .list_notes()
                 .into_iter()
                 .chain(pool.files.list_notes()),
         );
+
         let is_stale = pool.tracker.lock().status.stale;
         if !is_stale && let Some(save) = &self.paths.save {
             let records = data
@@ -403,6 +419,7 @@ impl LocalRun {
             )?;
             add_saved_origins(pool, &data, save)?;
         }
+
         let mut memory = pool.memory.lock();
         memory.writes = pool
             .files
@@ -414,6 +431,7 @@ impl LocalRun {
         {
             origin.commit = memory.commits.get(&newest_start).cloned();
         }
+
         if pool.files.has_unobserved() || memory.folder_files.is_some() {
             pool.files.read_folder(&mut memory.folder_files);
         }
@@ -421,6 +439,7 @@ impl LocalRun {
         if pool.tracker.lock().status.phase == Phase::Done {
             memory.history.complete(pool.edition, pool.start);
         }
+
         memory.write(pool.folder)?;
         if data.journal().needs_compaction(&memory.history) {
             pool.folder

@@ -20,6 +20,7 @@ impl LocalRun {
             return Err(Error::invalid("the run has no command for --split", ""));
         };
         self.executor.check_program(&template)?;
+
         let file = tempfile::NamedTempFile::new().during("create a temporary file")?;
         let mut bundle = BundleWriter::create(file.path(), 0)?;
         let job = Job {
@@ -35,6 +36,7 @@ impl LocalRun {
                 },
             )
         };
+
         self.policy.set_obstacles(
             Memory::read(folder, &folder.read_description()?.unwrap_or_default())?.obstacles,
         );
@@ -46,6 +48,7 @@ impl LocalRun {
             self.executor.kill_orphans();
             return Ok(None);
         };
+
         if !record.is_success() {
             let lines: String = record
                 .last_lines
@@ -60,6 +63,7 @@ impl LocalRun {
                 "",
             ));
         }
+
         let printed = std::io::Read::take(
             FileCursor {
                 file: bundle.file(),

@@ -159,9 +159,11 @@ impl LocalRun {
             memory.obstacles.keep_only(self.identify_split());
         }
         self.policy.set_obstacles(memory.obstacles.clone());
+
         if options.again {
             memory.writes = WriteMemory::default();
         }
+
         memory.commits.extend(
             options
                 .origin
@@ -171,6 +173,7 @@ impl LocalRun {
         if memory.commits.len() > MAX_COMMITS {
             memory.commits.pop_first();
         }
+
         let known = memory.last_start.list.take().map(|(_, state)| state);
         memory.last_start = StartSettings {
             variables: list_lookup_variables()
@@ -219,12 +222,14 @@ impl LocalRun {
             .during(READ_JOURNAL)?;
         let (Opening { mut planner, .. }, files) =
             self.open_plan(folder, journal.as_ref(), &commands, &list.kind, false)?;
+
         let pieces = list
             .read_pieces(commands.uses_index())?
             .map(|listed| add_records(listed?, journal.as_ref()));
         planner.decide_all(pieces, &files, |listed, decision| {
             visit(listed, decision != Decision::Run)
         })?;
+
         let (_, notes) = planner.finish(commands.uses_index());
         Ok(notes
             .into_iter()
@@ -258,11 +263,13 @@ impl LocalRun {
             mut planner,
             start,
         } = opening;
+
         // In this order, so that a program of format 1 never takes the run for its own, and no record lacks its edition.
         folder.write_description(&self.describe_start(folder, description, start)?)?;
         memory.history = planner.history().clone();
         memory.unsettled = Some(start);
         memory.write(folder)?;
+
         let mut journal = Journal::resume(index).on_path("write", &folder.join("journal"))?;
         let mut tracker = Tracker::new(
             &self.description.name,
@@ -274,6 +281,7 @@ impl LocalRun {
             .status
             .origin
             .clone_from(&self.description.options.origin);
+
         let edition = planner.edition();
         let head = PlanHead {
             start,
@@ -283,6 +291,7 @@ impl LocalRun {
             is_growing,
         };
         let mut plan = PlanWriter::create(folder, &head)?;
+
         planner.decide_all(
             // After a stop, no file is read any more.
             list.read_pieces(commands.uses_index())?
@@ -304,8 +313,10 @@ impl LocalRun {
                 })
             },
         )?;
+
         files.observed.write_sets()?;
         plan.publish()?;
+
         let ((writers, notes), growing) = if is_growing {
             ((planner.open_writers(), vec![]), Some((planner, plan)))
         } else {
@@ -313,6 +324,7 @@ impl LocalRun {
         };
         let notes = notes.into_iter().chain(files.list_notes());
         tracker.status.notes.splice(..0, notes);
+
         Ok((
             PlannedStart {
                 edition,
@@ -340,12 +352,14 @@ impl LocalRun {
         } else {
             earlier.earlier_folder.clone()
         };
+
         // The parts of format 1 stay until the memory has them.
         let rest = if folder.join("memory").exists() {
             Description::default()
         } else {
             earlier
         };
+
         let name = self.description.name.clone();
         Ok(Description {
             format: FORMAT,

@@ -30,6 +30,7 @@ pub(super) struct OutputStream(pub Option<Sender<EndedOutput>>);
 impl OutputStream {
     pub fn add(&self, index: u32, record: &Record) {
         let Some(sender) = &self.0 else { return };
+
         let Record {
             stdout,
             heading_bytes,
@@ -42,6 +43,7 @@ impl OutputStream {
             heading_bytes,
             heading_hash,
         };
+
         // If the printer has ended, it has reported why.
         let _ = sender.send(if record.is_success() {
             output
@@ -65,6 +67,7 @@ pub(super) fn print_outputs(
     let mut joiner = OutputJoiner::default();
     let mut waiting = BTreeMap::new();
     let mut next = 0;
+
     while let Ok(first) = ended.recv() {
         for piece in [first].into_iter().chain(ended.try_iter()) {
             waiting.insert(piece.index, piece);
@@ -85,6 +88,7 @@ pub(super) fn print_outputs(
                 next += 1;
             }
         }
+
         output.flush().during("write the output")?;
     }
     Ok(())

@@ -35,6 +35,7 @@ impl TailWriter {
         {
             folder.remove_file(&format!("live/{ended}"))?;
         }
+
         let is_due = running.is_some_and(|piece| is_last || piece.seconds >= MIN_SECONDS);
         let Some(tail) = is_due
             .then(|| self.log.read_changes(&mut self.version))
@@ -42,6 +43,7 @@ impl TailWriter {
         else {
             return Ok(());
         };
+
         self.stored = Some(tail.index);
         folder.replace_file(
             &format!("live/{}", tail.index),

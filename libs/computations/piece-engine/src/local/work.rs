@@ -38,6 +38,7 @@ pub(super) fn run_pieces(
     let bundles = pool.create_bundles(0..u64::from(workers))?;
     pool.active.store(workers, Ordering::Relaxed);
     pool.read_status();
+
     let programs = &pool.files.named.list_shared_programs();
     thread::scope(|scope| {
         for (number, (bundle, log)) in bundles.into_iter().zip(&pool.logs).enumerate() {
@@ -56,6 +57,7 @@ pub(super) fn run_pieces(
                 .get(number)
                 .into_iter()
                 .for_each(|gpus| worker.set_variable(GPU_VARIABLE, gpus));
+
             scope.spawn(move || {
                 let program = pool
                     .context
@@ -136,10 +138,12 @@ impl WorkerThread<'_> {
                 Next::Later => vec![],
                 Next::End => break,
             };
+
             let fault = self
                 .worker
                 .check_last_answer(self.pool.context, pieces.first())?;
             self.release(fault)?;
+
             if !pieces.is_empty() {
                 let paths = pieces
                     .iter()
@@ -164,6 +168,7 @@ impl WorkerThread<'_> {
     fn take_calls(&mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
         let mut open = OpenPieces::new();
         let mut has_more = true;
+
         while has_more || self.worker.has_calls() {
             while has_more && self.worker.has_room() && !self.pool.context.executor.is_stopped() {
                 match self.take_next(feed, !self.worker.has_calls())? {
@@ -177,6 +182,7 @@ impl WorkerThread<'_> {
                     Next::End => has_more = false,
                 }
             }
+
             let subject = WatchSubject {
                 owner: None,
                 programs: self.programs,
@@ -191,6 +197,7 @@ impl WorkerThread<'_> {
                 });
                 break;
             };
+
             for (listed, record) in ended {
                 let (_, paths) = open.remove(&listed.index).expect("each piece ends once");
                 let pieces = [listed];
@@ -248,6 +255,7 @@ impl WorkerThread<'_> {
                 programs: &[self.programs, &own_programs].concat(),
             }
         };
+
         let records = match self
             .worker
             .run(self.pool.context, pieces, subject, &mut self.bundle)?
@@ -264,6 +272,7 @@ impl WorkerThread<'_> {
                 return self.run_batch(&pieces[half..], &paths[half..]);
             }
         };
+
         let mut records = self.complete_records(pieces, paths, records, &OpenPieces::new());
         let is_persistent = matches!(self.pool.context.run.work, pieces::Work::Persistent(_));
         if is_persistent && records[0].is_success() {
@@ -290,6 +299,7 @@ impl WorkerThread<'_> {
             .record_trace(pieces, paths, open, has_failed)
             .map(|observed| share_observation(observed, paths));
         let mut observed = observed.into_iter().flatten().map(Box::new);
+
         records
             .into_iter()
             .zip(pieces.iter().zip(paths))
@@ -307,6 +317,7 @@ impl WorkerThread<'_> {
                 if record.is_fully_observed() {
                     return record;
                 }
+
                 pool.files.note_unobserved();
                 let after = pool
                     .files
@@ -339,11 +350,13 @@ impl WorkerThread<'_> {
                 usize::MAX
             })
         };
+
         let named = &self.pool.files.named;
         let own_files = pieces
             .iter()
             .zip(paths)
             .flat_map(|(listed, paths)| named.select_own_files(listed, &paths.before));
+
         let piece = RecordedPiece {
             listed: &pieces[0],
             companions: companions().map(|(listed, _)| listed).collect(),
@@ -382,6 +395,7 @@ fn share_observation(mut first: Observation, paths: &[PiecePaths]) -> Vec<Observ
         ..Observation::default()
     };
     let mut others = vec![empty; paths.len() - 1];
+
     let named = paths[1..]
         .iter()
         .enumerate()
@@ -390,6 +404,7 @@ fn share_observation(mut first: Observation, paths: &[PiecePaths]) -> Vec<Observ
         .filter(|(seen, _)| !seen.is_shared)
         .map(|(seen, position)| (&seen.path, position))
         .collect();
+
     for path in first.paths.extract_if(.., |path| {
         !path.1.is_write() && owners.contains_key(&path.0)
     }) {

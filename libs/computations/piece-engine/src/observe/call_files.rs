@@ -16,6 +16,7 @@ pub(super) fn list_shared_files(call: &CallFiles, places: &Places) -> Vec<RawTex
     if call.listing.is_empty() {
         return vec![];
     }
+
     let pieces = Companions::new(
         call.pieces
             .iter()
@@ -36,11 +37,13 @@ pub(super) fn list_shared_files(call: &CallFiles, places: &Places) -> Vec<RawTex
                 .into_iter()
                 .any(|at| pieces.texts[at].find_form(&path.0).is_some())
         });
+
     let mut fewest = HashMap::new();
     for (path, count) in &own {
         let least = fewest.entry(path.as_path().extension()).or_insert(*count);
         *least = (*least).min(*count);
     }
+
     let is_batch = call.pieces.len() > 1;
     let repeated = own
         .iter()

@@ -141,6 +141,7 @@ impl ObservedFiles {
             |id| known.insert(id),
             |path| paths.push(path.clone()),
         );
+
         let memory = &mut *self.checked.lock();
         let mut explained = vec![];
         for path in paths {
@@ -172,6 +173,7 @@ impl ObservedFiles {
             next = set.parent;
             pending.push((id, set));
         }
+
         for (id, set) in pending.into_iter().rev() {
             let inherited = set.parent.map(|parent| memory.verdicts[&parent].clone());
             let mut findings = inherited
@@ -179,6 +181,7 @@ impl ObservedFiles {
                 .flat_map(|verdict| verdict.findings.iter().cloned())
                 .collect();
             let paths = self.examine_all(&set.paths, &mut findings);
+
             let parent = inherited.map(|verdict| verdict.renewed);
             let renewed = match paths {
                 None if parent == set.parent => id,
@@ -187,6 +190,7 @@ impl ObservedFiles {
                     paths: paths.unwrap_or_else(|| set.paths.clone()),
                 }),
             };
+
             let mut counts = HashMap::new();
             findings.retain(|finding| {
                 let count = counts.entry(std::mem::discriminant(finding)).or_insert(0);
@@ -249,6 +253,7 @@ impl ObservedFiles {
             next = set.parent;
             pending.push((id, set));
         }
+
         let mut imports = next.is_some_and(|known| answers.get(&known) == Some(&true));
         for (id, set) in pending.into_iter().rev() {
             imports = imports

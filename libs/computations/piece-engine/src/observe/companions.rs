@@ -74,6 +74,7 @@ impl Companions {
                 ))
             })
             .collect();
+
         rated.sort_unstable();
         let (best, position) = rated.pop()?;
         rated

@@ -198,6 +198,7 @@ impl ObservedFiles {
             }
             _ => self.examine_file(viewer, observed, findings)?,
         };
+
         findings.extend(kind.map(|kind| change(kind, path)));
         Some(now)
     }

@@ -94,6 +94,7 @@ impl LedPaths {
         let Some(PathForm { shape, slots }) = texts.find_form(&path.0.0) else {
             return false;
         };
+
         let position = self
             .families
             .iter()
@@ -112,6 +113,7 @@ impl LedPaths {
         } else if self.families[position].is_shared {
             return false;
         }
+
         let hashes = self.families[position].hash_texts(texts);
         if self.known.insert(hash_quickly(&(position, &hashes, path))) {
             self.families[position].add(hashes, path.clone());
@@ -129,6 +131,7 @@ impl LedPaths {
                 .filter(|word| !word.is_empty());
             matches!(path.1, PathState::Read(_)).then(|| hash_quickly(&Vec::from_iter(words)))
         };
+
         let forms: HashSet<u64> = paths
             .iter()
             .filter(|path| path.0.0.iter().any(u8::is_ascii_digit))
@@ -137,6 +140,7 @@ impl LedPaths {
         if forms.is_empty() {
             return vec![];
         }
+
         let mut shared = vec![];
         for family in &mut self.families {
             if family
@@ -229,6 +233,7 @@ impl KeptFiles {
     ) {
         self.blind_spot = self.blind_spot.take().or(blind_spot.take());
         blind_spot.clone_from(&self.blind_spot);
+
         if !paths.is_empty() || !self.led.families.is_empty() {
             let texts = ValueTexts::new(piece, &files.places);
             let mut read: Vec<ObservedPath> =
@@ -252,6 +257,7 @@ impl KeptFiles {
                 }
                 !is_led
             });
+
             read.extend(self.led.share_neighbors(&read));
             self.add_common(files, read);
             paths.extend(self.led.select(&texts).cloned());

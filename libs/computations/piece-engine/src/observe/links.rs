@@ -62,6 +62,7 @@ impl LinkReader {
         let Some(folder) = path.parent() else {
             return Links::default();
         };
+
         let above = self.recall(folder, remaining);
         let Ok(target) = fs::read_link(path) else {
             return above;
@@ -69,6 +70,7 @@ impl LinkReader {
         let (Ok(real_folder), Some(name)) = (fs::canonicalize(folder), path.file_name()) else {
             return above;
         };
+
         let own = (real_folder.join(name), hash_target(&target));
         let further = self.follow(&real_folder.join(target), remaining - 1);
         above

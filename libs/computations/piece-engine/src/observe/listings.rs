@@ -62,12 +62,14 @@ impl<'f> ListedFolders<'f> {
                     entries: FolderEntry::list(folder),
                     sets: [None; 2],
                 });
+
         *sets[usize::from(wants_modules)].get_or_insert_with(|| {
             let names = if wants_modules {
                 list_modules(folder, entries)
             } else {
                 list_names(entries)
             };
+
             let mut writes = self.files.writes.lock();
             names
                 .iter()

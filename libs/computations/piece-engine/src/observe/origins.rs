@@ -146,6 +146,7 @@ impl Index {
                 position: position as u32,
                 next: None,
             };
+
             let key = if file.kind == VersionKind::Wanted {
                 Key::Wanted
             } else {
@@ -160,6 +161,7 @@ impl Index {
 
     fn insert(&mut self, key: u64, place: Place) {
         let first = self.first.get(&key).copied();
+
         match first
             .map(|at| &mut self.places[at as usize])
             .filter(|known| known.run == place.run)
@@ -211,6 +213,7 @@ impl Origins {
     pub fn read(folder: &RunFolder, places: Arc<Places>) -> Self {
         let describe = |run: &RunFolder| run.read_description().ok().flatten().unwrap_or_default();
         let own = describe(folder);
+
         // After a move, the other runs follow the folder only at their next start.
         let earlier = own
             .earlier_folder
@@ -226,6 +229,7 @@ impl Origins {
             .into_iter()
             .chain(folder.list_neighbors(&working_folders))
             .collect();
+
         let mut index = Index::default();
         // The own run comes last, because this start adds to it.
         let mut runs: Vec<FolderRun> = folders
@@ -254,6 +258,7 @@ impl Origins {
             })
             .collect();
         runs.reverse();
+
         Self {
             places,
             runs,
@@ -375,6 +380,7 @@ impl Origins {
         if index.decoded.len() > MAX_DECODED {
             index.decoded.clear();
         }
+
         let mut versions: Vec<Version> = places
             .into_iter()
             .filter_map(|place| {
@@ -391,6 +397,7 @@ impl Origins {
                 })
             })
             .collect();
+
         versions.sort_by_key(|version| std::cmp::Reverse(version.origin.ended));
         versions
     }

@@ -205,6 +205,7 @@ impl Places {
             Some(remove_dots(&here.join(value))).filter(|folder| *folder != here)
         };
         let state = remove_dots(surroundings.folder.locate_state());
+
         Self {
             logical: find_logical_folder(),
             state: [
@@ -359,6 +360,7 @@ impl Places {
         // Other programs keep compiled code next to Python's bytecode, and it may be made from any file.
         let is_incidental =
             names().any(|name| INCIDENTAL_NAMES.contains(&name)) && !is_next_to_bytecode(rest);
+
         if is_machine || self.is_in_state(path) || is_incidental {
             PathClass::Incidental
         } else if is_foreign && is_system(bytes) {
@@ -390,6 +392,7 @@ impl Places {
         if is_setting {
             return Some(Scratch::Setting);
         }
+
         let is_inside = self.strip_working_folder(path).is_some();
         self.temporary.iter().find_map(|folder| {
             let below = path.strip_prefix(folder).ok()?;
@@ -400,6 +403,7 @@ impl Places {
                 || TEMPORARY_FOLDERS
                     .iter()
                     .any(|common| folder == Path::new(common));
+
             if has_project && is_inside {
                 None
             } else if top == path || is_created(&top) {

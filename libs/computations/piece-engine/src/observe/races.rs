@@ -42,11 +42,13 @@ impl Races {
         if self.users[0].len() == MAX_PATHS {
             self.users[1] = std::mem::take(&mut self.users[0]);
         }
+
         let key = hash_quickly(path);
         let older = self.users[1].remove(&key);
         let users = self.users[0]
             .entry(key)
             .or_insert_with(|| older.unwrap_or_default());
+
         let mut has_collided = false;
         for other in users
             .iter()
@@ -65,6 +67,7 @@ impl Races {
                 }
             }
         }
+
         if users.len() == MAX_USERS {
             users.pop_front();
         }

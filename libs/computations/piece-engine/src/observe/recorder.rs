@@ -103,6 +103,7 @@ impl<'f> Recorder<'f> {
             Some(ObservedPath(name, PathState::Program(found)))
         };
         let number = files.count_piece();
+
         if let Some(opening) = opening {
             self.end_process();
             let ReadUses {
@@ -116,6 +117,7 @@ impl<'f> Recorder<'f> {
                 .insert(KeptFiles::new(files, paths, blind_spot))
                 .add_sets(files, &sets);
         }
+
         let owner = if self.kept.is_some() {
             TraceOwner::Resident
         } else {
@@ -131,6 +133,7 @@ impl<'f> Recorder<'f> {
         } = self.read_trace(piece, own, owner, number);
         let sought_output = self.find_sought_output(piece, &written);
         self.turn_into_logs(&mut paths, &unclaimed);
+
         let mut inherited = None;
         match &mut self.kept {
             Some(kept) => {
@@ -146,6 +149,7 @@ impl<'f> Recorder<'f> {
             }
             None => paths.extend(program()),
         }
+
         // The file of `--each` counts even if only its name was used.
         for seen in &piece.own_files {
             let Some(state) = seen.state else { continue };
@@ -156,11 +160,13 @@ impl<'f> Recorder<'f> {
                 paths.push(ObservedPath(seen.path.clone(), PathState::Read(state)));
             }
         }
+
         if let Some(reason) = &blind_spot {
             files.add_note("blind spot", || {
                 format!("Marea cannot observe all that the command does, because {reason}; for that part, it follows only the files that the command names")
             });
         }
+
         let mut observation = Observation {
             blind_spot,
             sought_output,
@@ -199,6 +205,7 @@ impl<'f> Recorder<'f> {
         let places = &self.files.places;
         let mut companions = Companions::default();
         let mut unclaimed = HashSet::new();
+
         if !piece.companions.is_empty() {
             let all = piece.companions.iter().chain([&piece.listed]);
             companions = Companions::new(
@@ -221,6 +228,7 @@ impl<'f> Recorder<'f> {
                 false
             });
         }
+
         if let Some(files) = self.deferred.remove(&piece.listed.id) {
             let later = std::mem::take(&mut trace.files);
             trace.files = files;
@@ -261,6 +269,7 @@ impl<'f> Recorder<'f> {
         if trace.files.is_empty() && trace.folders.is_empty() {
             return ReadUses::new(trace.blind_spot);
         }
+
         let files = self.files;
         self.listed.add(trace.folders);
         let named: HashSet<PathBuf> = piece
@@ -274,6 +283,7 @@ impl<'f> Recorder<'f> {
             .map(|seen| seen.path.as_path())
             .filter(|path| path.starts_with(".."));
         let named_above: Vec<PathBuf> = above.map(|path| files.places.locate(path)).collect();
+
         let texts = LazyCell::new(|| ValueTexts::new(&piece.listed.piece, &files.places));
         let has_value = &|path: &RawText| texts.find_form(&path.0).is_some();
         let mut found = UseReader {
@@ -295,12 +305,15 @@ impl<'f> Recorder<'f> {
             found: ReadUses::new(trace.blind_spot),
         }
         .read_all(&trace.files);
+
         found.keeps_caches |= trace.has_connected;
         if trace.has_forgotten_folders {
             self.listed.clear();
         }
+
         self.find_races(piece, &mut found);
         self.follow_origins(piece, has_value, &mut found, owner, number);
+
         let mut writes = files.writes.lock();
         found.paths.iter().for_each(|path| writes.note_path(path));
         if owner != TraceOwner::Command {
@@ -317,6 +330,7 @@ impl<'f> Recorder<'f> {
         if found.shared.is_empty() {
             return;
         }
+
         // A function gets its next pieces before it has ended this one.
         let began = piece.began.max(self.ended);
         let mut races = self.files.races.lock();
@@ -326,6 +340,7 @@ impl<'f> Recorder<'f> {
             began,
             ended: self.ended,
         };
+
         for (path, used) in found.shared.drain(..) {
             if !self.files.is_ignored(path.as_path()) && races.add(&path, period, used) {
                 self.files.add_fault("race", &path, || {
@@ -357,10 +372,12 @@ impl<'f> Recorder<'f> {
             has_value,
             known: &self.known,
         };
+
         files.read_carriers(&execution, found);
         for (path, state, source) in found.bytecode.drain(..) {
             files.add_bytecode(&execution, &path, state, source);
         }
+
         if !found.written.is_empty() || !found.wanted.is_empty() {
             let kept = match &self.kept {
                 Some(kept) if owner == TraceOwner::Resident => {
@@ -370,6 +387,7 @@ impl<'f> Recorder<'f> {
             };
             files.add_origin(&execution, found, kept, number);
         }
+
         // The next start fails as long as such a file is outdated.
         for (path, order) in std::mem::take(&mut found.continued) {
             let state = files
@@ -378,6 +396,7 @@ impl<'f> Recorder<'f> {
                 .map_or(PathState::Tainted, PathState::Outdated);
             found.add(order, ObservedPath(path, state));
         }
+
         if owner != TraceOwner::Command {
             self.known
                 .extend(found.paths.iter().map(|path| hash_quickly(&path.0)));

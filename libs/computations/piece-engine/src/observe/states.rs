@@ -43,9 +43,11 @@ impl StateReader {
         {
             return known;
         }
+
         let key = xxh3_64_with_seed(&stamp.to_le_bytes(), u64::from(stat.bytes > limit));
         let remembered = self.0.lock().get(&key).copied();
         let state = read_file(path, stat, remembered.or(known), limit);
+
         if remembered.is_none() && !state.is_recent {
             let mut states = self.0.lock();
             if states.len() == MAX_REMEMBERED {

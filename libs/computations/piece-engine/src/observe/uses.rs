@@ -124,6 +124,7 @@ impl<'t> Neighbors<'t> {
             let path = used.path.as_os_str().as_encoded_bytes();
             memchr::memrchr_iter(b'/', path).all(|end| parents.insert(&path[..end]));
         }
+
         let select = |is_wanted: fn(&FileUse) -> bool| {
             uses.iter()
                 .filter(move |used| is_wanted(used))
@@ -197,6 +198,7 @@ impl UseReader<'_, '_> {
         neighbors
             .relative_folders
             .extend(self.named_above.iter().map(PathBuf::as_path));
+
         let listed = uses
             .iter()
             .filter(|used| used.has_any(&[Access::List, Access::Expand]));
@@ -215,16 +217,19 @@ impl UseReader<'_, '_> {
                 .filter(|used| is_surveyed(used))
                 .nth(MAX_SURVEYED_FILES)
                 .is_some();
+
         for used in uses {
             self.order = used.order;
             self.is_surveyed = is_survey && is_surveyed(used);
             self.read_lookups(used);
             self.read_use(used, &neighbors);
         }
+
         // Programs that lock a file take turns.
         if uses.iter().any(|used| used.has_any(&[Access::Lock])) {
             self.found.shared.clear();
         }
+
         let time_checks = if self.found.carriers.is_empty() {
             TimeChecks::default()
         } else {
@@ -252,6 +257,7 @@ impl UseReader<'_, '_> {
         let ObservedFiles {
             lookups, places, ..
         } = self.files;
+
         let may_search =
             used.has_any(&[Access::Run, Access::Stat, Access::Probe, Access::ProbeRun])
                 && !used.has_any(&WRITES);
@@ -259,6 +265,7 @@ impl UseReader<'_, '_> {
             let program = lookups.locate_program(&name, places);
             self.add(name, PathState::Program(program));
         }
+
         let is_loaded = used.has_any(&[Access::Read]) && !used.has_any(&WRITES);
         if let Some(name) = is_loaded
             .then(|| Lookups::find_library_name(&used.path))
@@ -267,6 +274,7 @@ impl UseReader<'_, '_> {
             let library = lookups.locate_library(&name, places);
             self.add(name, PathState::Library(library));
         }
+
         let mut variables: Vec<&str> = vec![];
         let mut next = if used.has_any(&[Access::Run]) {
             used.found.map(|stat| (used.path.clone(), stat))
@@ -278,6 +286,7 @@ impl UseReader<'_, '_> {
             else {
                 break;
             };
+
             variables.extend(Lookups::list_module_variables(&program));
             let head = lookups.read_head(&program, stamp_file(stat));
             if head.is_foreign {
@@ -286,6 +295,7 @@ impl UseReader<'_, '_> {
                     places.shorten(&program)
                 ));
             }
+
             let Some(interpreter) = head.interpreter.map(|path| places.locate(&path)) else {
                 break;
             };
@@ -296,6 +306,7 @@ impl UseReader<'_, '_> {
             );
             next = stat.map(|stat| (interpreter, stat));
         }
+
         for name in variables {
             self.add(
                 name.into(),
@@ -409,6 +420,7 @@ impl UseReader<'_, '_> {
     fn read_folder(&mut self, used: &FileUse, name: RawText, neighbors: &Neighbors<'_>) {
         let places = &self.files.places;
         let mut is_listed = used.has_any(&[Access::List]);
+
         if used.has_any(&[Access::Search]) {
             let modules = self.folders.find_names(&used.path, &name, true);
             // Other code may make the same calls as an import, but hardly for a folder with modules.
@@ -421,6 +433,7 @@ impl UseReader<'_, '_> {
             is_listed |= is_empty && name.0 != b"." && !name.0.ends_with(b"-packages");
             self.add(name.clone(), PathState::Searched(modules));
         }
+
         if (is_listed || used.has_any(&[Access::Expand])) && !places.is_temporary_folder(&used.path)
         {
             let names = self.folders.find_names(&used.path, &name, false);
@@ -454,6 +467,7 @@ impl UseReader<'_, '_> {
             Some(folder) if !follows => links.recall_links(folder),
             _ => links.list_links(&used.path),
         };
+
         for (link, target) in found.iter() {
             if self.links.insert(link.clone())
                 && places.classify(link) == PathClass::Plain

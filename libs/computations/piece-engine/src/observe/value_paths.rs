@@ -74,10 +74,12 @@ impl ValueTexts {
             .any(|folder| memchr::memmem::find(path, folder).is_some());
         // Once it is imported, any later piece may use a module without a look at its file.
         let is_module = path.ends_with(b".py") || path.ends_with(b".so");
+
         let mut order: Vec<usize> = (0..self.0.len())
             .filter(|position| !self.0[*position].is_empty())
             .collect();
         order.sort_by_key(|position| std::cmp::Reverse(self.0[*position].len()));
+
         let mut places: Vec<(usize, usize, usize)> = vec![];
         for position in order {
             let text = &self.0[position];
@@ -91,10 +93,12 @@ impl ValueTexts {
                         .take_while(|byte| is_number && **byte == b'0')
                         .count()
             };
+
             let is_new_value = places.iter().all(|(.., other)| other / 3 != position / 3);
             if !is_new_value {
                 continue;
             }
+
             let found = memchr::memmem::rfind_iter(path, text).find(|&begin| {
                 let is_whole = begin == 0 && (!is_module || text.len() == path.len());
                 let is_word = is_word_at(path, widen(begin), text.len() + begin - widen(begin))
@@ -106,6 +110,7 @@ impl ValueTexts {
             });
             places.extend(found.map(|begin| (widen(begin), begin + text.len(), position)));
         }
+
         places.sort_unstable();
         let mut form = PathForm {
             shape: vec![],
@@ -122,6 +127,7 @@ impl ValueTexts {
                 .concat(),
             );
             copied = end;
+
             let is_name = matches!(path[..begin].last(), None | Some(b'/'))
                 && matches!(path.get(end), None | Some(b'/' | b'.'));
             let is_number = path[begin..end]
@@ -132,6 +138,7 @@ impl ValueTexts {
                 is_certain: (is_name && !is_number) || (begin, end) == (0, path.len()),
             });
         }
+
         (!form.slots.is_empty()).then_some(form)
     }
 }

@@ -36,6 +36,7 @@ pub(super) fn compare_paths(
                 }),
             )
         });
+
     let causes = changed.chain(new).filter(|(seen, _)| !writers.is_log(seen));
     causes
         .filter_map(|(seen, kind)| Some((Cause::new(kind?, &seen.path), seen.is_shared)))

@@ -175,6 +175,7 @@ impl Planner {
                 kept.get_or_insert(cause);
             }
         }
+
         self.lacks_outputs =
             Some(self.lacks_outputs != Some(false) && has_unknown_output(record, &now));
         Ok(refresh_paths(record, now, kept.is_some(), &self.writers))

@@ -97,18 +97,21 @@ pub fn list_chunks(
             .map(|length| length == 0)
             .during(&action)
     };
+
     let mut beginning = vec![];
     let mut is_end = read_block(&mut beginning)?;
     check_format(&beginning, name)?;
     while rules.has_heading && !is_end && needs_more_text(&beginning) {
         is_end = read_block(&mut beginning)?;
     }
+
     let mut cutter = Cutter::new(
         rules,
         name,
         PieceList::new(PieceKind::Chunks, limit)?,
         beginning,
     );
+
     loop {
         cutter.scan(is_end)?;
         cutter.drop_records()?;
@@ -160,6 +163,7 @@ impl<'c> Cutter<'c> {
             &beginning[heading.map_or(0, |heading| heading.end)..],
             rules.group_lines,
         );
+
         if let Some(heading) = heading.filter(|heading| heading.names > 0) {
             let lines = memchr_iter(b'\n', &beginning[..heading.end]).count();
             let names = &beginning[heading.names..heading.end];
@@ -178,6 +182,7 @@ impl<'c> Cutter<'c> {
                 "warning: {name} is VCF, and only its first chunk has the header; add --heading"
             ));
         }
+
         Self {
             rules,
             layout,
@@ -229,6 +234,7 @@ impl<'c> Cutter<'c> {
         } else {
             0
         };
+
         for _ in 0..MAX_SKIP_ATTEMPTS {
             let Some(line_end) = buffer
                 .get(from..end)
@@ -236,6 +242,7 @@ impl<'c> Cutter<'c> {
             else {
                 return;
             };
+
             let skipped = &buffer[from..=from + line_end];
             match self
                 .follows_quotes
@@ -266,6 +273,7 @@ impl<'c> Cutter<'c> {
         let from = (self.scanned.offset - self.buffer_offset) as usize;
         let chunk_start = self.chunk_start.offset;
         let quote = if self.follows_quotes { b'"' } else { b'\n' };
+
         for at in memchr2_iter(b'\n', quote, &buffer[from..length]).map(|at| from + at) {
             let after = self.buffer_offset + at as u64 + 1;
             if buffer[at] == b'\n' {
@@ -291,6 +299,7 @@ impl<'c> Cutter<'c> {
                 self.closed = after;
             }
         }
+
         self.scanned.offset = self.buffer_offset + length as u64;
         Ok(())
     }
@@ -382,6 +391,7 @@ impl<'c> Cutter<'c> {
         if end.offset == start.offset {
             return Ok(());
         }
+
         self.hash_until(end.offset, buffer);
         let heading = self.heading.as_deref().unwrap_or_default();
         let chunk = Chunk {
@@ -390,9 +400,11 @@ impl<'c> Cutter<'c> {
             heading_bytes: heading.len() as u64,
             hash: self.hash.digest(),
         };
+
         self.hash.reset();
         self.hash.update(heading);
         self.chunk_start = end;
+
         let value = format!("lines {}-{}", start.lines + 1, end.lines);
         self.list.push_with_input(
             &Piece(vec![value.as_str().into()]),
@@ -435,6 +447,7 @@ impl<'c> Cutter<'c> {
                 "the file may be cut off; to ignore quotes, pipe it into --chunks -",
             ));
         }
+
         self.follows_quotes = false;
         self.is_quoted = false;
         self.first_escape = None;
@@ -455,6 +468,7 @@ impl<'c> Cutter<'c> {
             self.end_record(end, &buffer)?;
         }
         self.end_chunk(&buffer)?;
+
         self.list.notes.extend(self.oversized.map(|(count, line, last)| {
             let what = match self.layout {
                 Layout::Rows if last > line => format!("row, whose quotes reach to line {last},"),
@@ -489,6 +503,7 @@ impl<'c> Cutter<'c> {
                 "convert it: tr '\\r' '\\n' < FILE | marea run … --chunks -",
             ));
         }
+
         if matches!(self.layout, Layout::Fastq(_)) {
             let last_line = rest
                 .rsplit(|byte| *byte == b'\n')
@@ -504,6 +519,7 @@ impl<'c> Cutter<'c> {
                 ));
             }
         }
+
         let group = if let Layout::Groups(lines) = self.layout {
             lines.into()
         } else {

@@ -22,6 +22,7 @@ pub fn list_earlier(
             hint,
         )
     })?;
+
     let has_batches = data.read_pieces().any(|state| {
         state.is_ok_and(|state| state.record.is_some_and(|record| record.batch.is_some()))
     });
@@ -30,6 +31,7 @@ pub fn list_earlier(
     } else {
         values
     };
+
     let mut grouper = (!group_by.is_empty())
         .then(|| Grouper::new(name, values, group_by))
         .transpose()?;
@@ -38,6 +40,7 @@ pub fn list_earlier(
             .as_ref()
             .map_or_else(|| values.clone(), Grouper::describe_values),
     );
+
     let mut list = PieceList::new(
         PieceKind::Earlier {
             values: own_values.clone(),
@@ -45,6 +48,7 @@ pub fn list_earlier(
         },
         limit,
     )?;
+
     let mut has_files = false;
     let mut has_output = false;
     for state in data.read_pieces() {
@@ -59,6 +63,7 @@ pub fn list_earlier(
                 "repeat its command until it succeeds",
             ));
         };
+
         has_files |= !record.files.is_empty() || !record.folders.is_empty();
         has_output |= record.stdout.bytes > 0;
         if !record.follows_in_batch() {
@@ -72,6 +77,7 @@ pub fn list_earlier(
                 ]),
                 _ => listed.piece,
             };
+
             let record = PieceInput::shorten_record(record);
             match &mut grouper {
                 Some(grouper) => grouper.add(&piece, record),
@@ -81,6 +87,7 @@ pub fn list_earlier(
             }
         }
     }
+
     grouper.map_or(Ok(()), |grouper| grouper.finish(&mut list))?;
     list.kind = PieceKind::Earlier {
         values: own_values,

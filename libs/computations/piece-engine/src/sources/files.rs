@@ -106,6 +106,7 @@ impl FileSearch<'_> {
     pub fn find(&self, arguments: &[PathBuf]) -> Result<FoundFiles> {
         let mut found = FoundFiles::default();
         let mut removed: Vec<&PathBuf> = self.removed.paths.iter().collect();
+
         for argument in arguments {
             let before = found.places.len();
             // A shell may have turned a pattern into many thousand files.
@@ -120,6 +121,7 @@ impl FileSearch<'_> {
                 matches.try_for_each(|path| self.add_file(path, &mut found))?;
                 removed.retain(|path| !pattern.matches(path));
             }
+
             let is_pattern = is_pattern(argument.as_os_str().as_bytes());
             match fs::metadata(argument) {
                 Ok(about) if about.is_dir() => self.add_folder(argument, &mut found)?,
@@ -135,6 +137,7 @@ impl FileSearch<'_> {
                     ));
                 }
             }
+
             // A shell turns `*` into many arguments, of which some may be empty folders.
             if found.places.len() == before && is_pattern && !argument.exists() {
                 if found.has_skipped_folder {
@@ -152,6 +155,7 @@ impl FileSearch<'_> {
                 ));
             }
         }
+
         if found.places.is_empty()
             && let Some(first) = arguments.first()
         {
@@ -169,6 +173,7 @@ impl FileSearch<'_> {
                 )
             });
         }
+
         removed
             .into_iter()
             .for_each(|path| found.leave_out(path, Omission::Removed));
@@ -249,6 +254,7 @@ impl FileSearch<'_> {
             has_skipped.set(has_skipped.get() || is_skipped);
             is_skipped
         };
+
         // `**` also matches the contents of a folder that it has matched.
         let mut folders: HashSet<PathBuf> = HashSet::new();
         visit_matches(
@@ -272,6 +278,7 @@ impl FileSearch<'_> {
                 Ok(())
             },
         )?;
+
         found.has_skipped_folder |= has_skipped.get();
         Ok(())
     }

@@ -24,12 +24,14 @@ impl Grouper {
             .into_iter()
             .chain(kind.list_columns())
             .collect();
+
         let mut positions = wanted
             .iter()
             .map(|column| locate_column(name, &names, column))
             .collect::<Result<Vec<_>>>()?;
         let mut seen = HashSet::new();
         positions.retain(|position| seen.insert(*position));
+
         let columns = positions
             .iter()
             .map(|position| names[*position].to_owned())

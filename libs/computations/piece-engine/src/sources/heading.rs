@@ -25,6 +25,7 @@ pub(crate) fn find_heading(text: &[u8]) -> Option<Heading> {
         .split_inclusive(|byte| *byte == b'\n')
         .peekable();
     let mut last_comment = None;
+
     while let Some(line) = lines.next() {
         let is_blank = last_comment.is_some() && line.trim_ascii().is_empty();
         let next = lines.peek().copied().unwrap_or_default();
@@ -35,6 +36,7 @@ pub(crate) fn find_heading(text: &[u8]) -> Option<Heading> {
         {
             break;
         }
+
         names = if last_comment.is_some() { end } else { 0 };
         end += line.len();
         if is_comment {
@@ -43,6 +45,7 @@ pub(crate) fn find_heading(text: &[u8]) -> Option<Heading> {
             break;
         }
     }
+
     text[..end]
         .ends_with(b"\n")
         .then_some(Heading { names, end })

@@ -28,6 +28,7 @@ pub fn visit_lines(
 ) -> Result<()> {
     let mut line = vec![];
     let action = format!("read {name}");
+
     loop {
         let bytes = reader.fill_buf().during(&action)?;
         let end = bytes.iter().position(|byte| {
@@ -41,6 +42,7 @@ pub fn visit_lines(
         line.extend_from_slice(&bytes[..end.unwrap_or(bytes.len())]);
         let used = end.map_or(bytes.len(), |end| end + 1);
         reader.consume(used);
+
         // The list refuses a line that is too long, so the rest of it need not be read.
         if end.is_some() || is_last || line.len() > 2 * MAX_VALUE_BYTES {
             let mut value = std::mem::take(&mut line);
@@ -52,6 +54,7 @@ pub fn visit_lines(
                 visit(Piece(vec![RawText(value)]))?;
             }
         }
+
         if is_last {
             return Ok(());
         }

@@ -44,6 +44,7 @@ impl<'a> ObjectLister<'a> {
                 "save them in a folder of their own",
             ));
         }
+
         let patterns = if is_pattern(pattern) {
             expand_braces(pattern, MAX_PATTERNS).ok_or_else(|| {
                 Error::invalid(
@@ -54,6 +55,7 @@ impl<'a> ObjectLister<'a> {
         } else {
             vec![]
         };
+
         Ok(Self {
             address,
             patterns,
@@ -75,6 +77,7 @@ impl<'a> ObjectLister<'a> {
         if !self.is_wanted(key) {
             return Ok(true);
         }
+
         let named_parts = self.address.prefix.split_terminator('/').count();
         if self.patterns.is_empty()
             && key
@@ -85,6 +88,7 @@ impl<'a> ObjectLister<'a> {
             self.hidden += 1;
             return Ok(true);
         }
+
         self.list
             .push_with_input(&Piece(vec![key.into()]), Some(&PieceInput::Object(version)))?;
         Ok(key != self.address.prefix)
@@ -137,6 +141,7 @@ impl<'a> ObjectLister<'a> {
                 odd.unwrap_or_default(),
             ));
         }
+
         self.list
             .notes
             .extend(odd.map(|text| format!("warning: --each: {text}")));

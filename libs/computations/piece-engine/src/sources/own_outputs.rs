@@ -30,6 +30,7 @@ impl OwnOutputs {
             .into_iter()
             .flatten()
             .filter_map(|stream| File::from(stream).metadata().ok());
+
         Self {
             files: files
                 .filter(Metadata::is_file)

@@ -27,6 +27,7 @@ pub fn list_rows(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Res
     if json_lines::is_json_lines(reader.fill_buf().during(&action)?, name)? {
         return json_lines::list_objects(reader, name, limit);
     }
+
     let mut reader = RowReader::new(reader);
     let mut declared = None;
     let mut heading = None;
@@ -43,6 +44,7 @@ pub fn list_rows(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Res
             _ => heading = Heading::read(&row, declared, name)?,
         }
     }
+
     let mut heading = heading.expect("the loop ends with one");
     let columns = heading
         .names
@@ -51,6 +53,7 @@ pub fn list_rows(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Res
         .cloned()
         .collect();
     let mut list = PieceList::new(PieceKind::Rows(columns), limit)?;
+
     let mut marked = None;
     while let Some(row) = reader
         .read_next(heading.dialect, heading.names.len())
@@ -61,6 +64,7 @@ pub fn list_rows(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Res
             comments.push(row.line);
             continue;
         }
+
         // Joined tables repeat the heading.
         let is_heading =
             cells == heading.names || heading.has_row_names && cells == heading.names[1..];
@@ -72,6 +76,7 @@ pub fn list_rows(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Res
             list.push(&heading.select_cells(cells, &row, name)?)?;
         }
     }
+
     list.notes.extend(describe_comments(name, &comments));
     list.notes.extend(marked.map(|line| {
         format!("{name}:{line}: rows that begin with # run like all others; if this one is a comment, remove it")
@@ -123,6 +128,7 @@ impl Heading {
             declared.map_or_else(|| SEPARATORS.chunks(1).collect(), |declared| vec![declared]);
         let is_quoted = text.starts_with('"');
         let spaced = (is_quoted && declared.is_none() && text.contains("\" \"")).then_some(SPACE);
+
         let readings = separators
             .into_iter()
             .chain(spaced)
@@ -142,6 +148,7 @@ impl Heading {
         if heading.names.len() == 1 && declared.is_none() {
             heading.dialect.separators = SINGLE_COLUMN;
         }
+
         let mut names: Vec<String> = heading
             .names
             .iter()
@@ -154,6 +161,7 @@ impl Heading {
                 "remove unused ones",
             ));
         }
+
         names.sort_unstable();
         if let Some(twice) = names.windows(2).find(|pair| pair[0] == pair[1]) {
             let message = format!(
@@ -166,6 +174,7 @@ impl Heading {
                 "the first line must be the header row, with a name for each column",
             ));
         }
+
         Ok((!names.is_empty()).then_some(heading))
     }
 
@@ -198,8 +207,10 @@ impl Heading {
                 "put quotes around values that contain a separator",
             ));
         }
+
         let skipped = self.names.iter().take_while(|name| name.is_empty()).count();
         cells.resize(cells.len().max(self.names.len()), String::new());
+
         let mut values = vec![];
         for (at, cell) in cells.into_iter().enumerate().skip(skipped) {
             let cell = RawText(cell.into_bytes());

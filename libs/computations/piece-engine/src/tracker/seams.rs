@@ -27,6 +27,7 @@ impl Seams {
             self.last_output = self.last_output.max(listed.index);
         }
         self.has_binary |= record.is_binary;
+
         if record.lacks_line_break
             && self
                 .unended
@@ -35,6 +36,7 @@ impl Seams {
         {
             self.unended = Some(name());
         }
+
         if record.heading_hash != 0
             && self
                 .heading

@@ -130,6 +130,7 @@ impl PieceWorker {
                 return Ok(Some(ended));
             }
         }
+
         self.kill_resident(context).map(|()| None)
     }
 
@@ -153,11 +154,13 @@ impl PieceWorker {
                 return Ok(vec![]);
             }
         }
+
         let failed_start = if self.resident.is_none() {
             self.load_function(context, subject)?
         } else {
             None
         };
+
         let Self {
             calls,
             resident,
@@ -178,6 +181,7 @@ impl PieceWorker {
             folders,
             fetcher,
         };
+
         let attempt = watch.begin_attempt();
         let end = match failed_start {
             Some(finished) => round.blame_next_call(finished),
@@ -188,6 +192,7 @@ impl PieceWorker {
         let Some(mut end) = end else {
             return Ok(vec![]);
         };
+
         let mut answered = Finished {
             record: Record::default(),
             stderr: vec![],
@@ -204,11 +209,13 @@ impl PieceWorker {
                 &mut answered
             }
         };
+
         attempt.end(finished, &folders.out, &executor.masker);
         if watch.must_repeat(subject, !finished.record.is_success()) {
             round.state.queue.restart_running();
             return self.kill_resident(context).map(|()| vec![]);
         }
+
         watch.set_call_files(std::mem::take(&mut round.state.opened));
         let ended = round.settle(end, answered, watch.collects(), bundle)?;
         round.show_oldest();
@@ -225,6 +232,7 @@ impl PieceWorker {
         else {
             return Err(pieces::Error::invalid("the run calls no function", ""));
         };
+
         let invocation = self
             .prepare_resident(template, &ListedPiece::default())?
             .map(|mut invocation| {
@@ -236,12 +244,14 @@ impl PieceWorker {
                 );
                 invocation
             });
+
         if let Err(reason) = self.start_resident(context, template, invocation, subject)? {
             return Ok(Some(Finished::without_process(reason)));
         }
         let Some(resident) = &mut self.resident else {
             return Ok(None);
         };
+
         remove_folder(&self.folders.inputs);
         let queue = &self.calls.queue;
         queue
@@ -249,6 +259,7 @@ impl PieceWorker {
             .into_iter()
             .for_each(|call| show_call(&self.live, call, Duration::ZERO, context));
         self.calls.pinged = None;
+
         let loaded = resident.await_function(describe_job(context, &self.live))?;
         self.watch.end_opening();
         match loaded {
@@ -306,6 +317,7 @@ impl CallRound<'_> {
                 }
                 now = self.read_clock();
             }
+
             let number = self.state.queue.start(position, now);
             self.show_oldest();
             if let Err(reason) = self.send_call(number)? {
@@ -327,6 +339,7 @@ impl CallRound<'_> {
                 fs::create_dir_all(&out).on_path("create", &out)?;
             }
         }
+
         let is_new_piece = call.pieces.len() == 1 && call.failures == 0;
         let (copies, pieces) = match self
             .fetcher
@@ -335,8 +348,10 @@ impl CallRound<'_> {
             Ok(fetched) => fetched,
             Err(reason) => return Ok(Err(reason)),
         };
+
         let earlier = self.save_inputs(number, &pieces)?;
         let request = self.requests.write_call(number, &pieces, earlier);
+
         let now = self.read_clock();
         let call = self
             .state
@@ -348,6 +363,7 @@ impl CallRound<'_> {
         if !call.copies.is_empty() {
             call.begin = now;
         }
+
         self.resident
             .iter_mut()
             .try_for_each(|resident| resident.send_request(&request))
@@ -363,11 +379,13 @@ impl CallRound<'_> {
         let Some(data) = self.context.inputs else {
             return Ok(None);
         };
+
         let folder = self.folders.inputs.join(number.to_string());
         let path = folder.join("input");
         let mut file = fs::create_dir_all(&folder)
             .and_then(|()| File::create(&path))
             .on_path("write", &path)?;
+
         let mut joiner = OutputJoiner::default();
         let mut folders = vec![];
         for (listed, input) in pieces
@@ -436,6 +454,7 @@ impl CallRound<'_> {
         let patience = self
             .choose_patience()
             .map(|patience| Instant::now() + patience);
+
         while !self.state.queue.running.is_empty() {
             let now = self.read_clock();
             let queue = &self.state.queue;
@@ -443,6 +462,7 @@ impl CallRound<'_> {
             let Some(resident) = self.resident.as_mut() else {
                 break;
             };
+
             if left == Some(Duration::ZERO)
                 && queue.running.len() > 1
                 && self.state.pinged.is_none()
@@ -450,6 +470,7 @@ impl CallRound<'_> {
                 self.state.pinged = Some(now);
                 resident.send_request(PING)?;
             }
+
             let left = self
                 .state
                 .pinged
@@ -459,6 +480,7 @@ impl CallRound<'_> {
                 .into_iter()
                 .chain(patience.map(|end| end.saturating_duration_since(Instant::now())))
                 .min();
+
             let end = match resident.await_reply(self.job, limit)? {
                 Ok(head) => self.read_reply(head)?,
                 Err(Waited::TimedOut) if left != Some(Duration::ZERO) => None,
@@ -469,6 +491,7 @@ impl CallRound<'_> {
                         .map(|finished| finished.map(AttemptEnd::Crashed));
                 }
             };
+
             if end.is_some() || patience.is_some_and(|end| Instant::now() >= end) {
                 return Ok(end);
             }
@@ -484,6 +507,7 @@ impl CallRound<'_> {
         if matches!(head.kind, ReplyKind::Output | ReplyKind::FailedPiece) {
             return Ok(Some(AttemptEnd::Answered(head)));
         }
+
         let text = match resident.read_payload(self.job, head)? {
             Ok(text) => text,
             Err(waited) => {
@@ -492,6 +516,7 @@ impl CallRound<'_> {
                     .map(|finished| finished.map(AttemptEnd::Crashed));
             }
         };
+
         match head.kind {
             ReplyKind::FailedCall => {
                 let mut finished = resident.end_attempt(self.job);

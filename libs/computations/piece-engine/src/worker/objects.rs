@@ -38,12 +38,14 @@ impl ObjectFetcher {
             }
             Err(error) => error,
         };
+
         let is_unreached = error.kind() == io::ErrorKind::NotConnected;
         self.unreached_pieces = if is_unreached {
             self.unreached_pieces + u32::from(is_new_piece)
         } else {
             0
         };
+
         let is_hopeless = self.unreached_pieces >= MAX_UNREACHED_PIECES
             || error.kind() == io::ErrorKind::ConnectionRefused;
         if is_hopeless && !context.executor.is_stopped() {
@@ -64,12 +66,14 @@ fn fetch_objects<'p>(
     let (Some(source), Source::Objects(address)) = (context.objects, &context.run.source) else {
         return Ok((vec![], pieces.into()));
     };
+
     let mut pieces = pieces.to_vec();
     let mut copies = vec![];
     for listed in &mut pieces {
         let Some(PieceInput::Object(version)) = &listed.input else {
             continue;
         };
+
         let key = listed.piece.value();
         let copy = ObjectCopy::open(locate_copy(&address.bucket, key), version, |file| {
             source.download(

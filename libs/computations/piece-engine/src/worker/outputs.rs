@@ -29,10 +29,12 @@ pub(super) fn inspect_output(
     if record.stdout.bytes == 0 {
         return Ok(());
     }
+
     // The answers of a resident process are whole lines, or bytes that their process has checked.
     if !context.run.work.is_resident() {
         inspect_end(record, bundle)?;
     }
+
     let is_declared = context.run.options.output_heading;
     let mut expected = vec![];
     for (input, data) in pieces
@@ -46,10 +48,12 @@ pub(super) fn inspect_output(
     if expected.is_empty() && !is_declared {
         return Ok(());
     }
+
     let beginning = read_beginning(record, bundle, expected.len())?;
     let Some((length, names)) = match_heading(&beginning, &expected) else {
         return Ok(());
     };
+
     if is_declared && has_only_numbers(&names) {
         let line = RawText(names.trim_ascii_end().to_vec());
         record.notes.push(format!(
@@ -61,6 +65,7 @@ pub(super) fn inspect_output(
                     heading; the result has only the first comments";
         record.notes.push(note.to_owned());
     }
+
     record.heading_bytes = length as u64;
     record.heading_hash = xxh3_64(&names).max(1);
     Ok(())
@@ -102,6 +107,7 @@ fn read_beginning(
     .take(record.stdout.bytes);
     let mut beginning = vec![];
     let mut wanted = BEGINNING_BYTES + 2 * expected_bytes as u64;
+
     loop {
         output
             .by_ref()
@@ -128,6 +134,7 @@ fn match_heading(output: &[u8], expected: &[u8]) -> Option<(usize, Vec<u8>)> {
     };
     let split_lines = |text| <[u8]>::split_inclusive(text, |byte| *byte == b'\n');
     let expected_names = split_lines(expected).next_back().map(normalize);
+
     // A quoted cell of a heading may have line breaks.
     let length = split_lines(output)
         .take(split_lines(expected).count())
@@ -141,6 +148,7 @@ fn match_heading(output: &[u8], expected: &[u8]) -> Option<(usize, Vec<u8>)> {
             .take_while(|line| is_sam_header(&names) && is_sam_header(line));
         return Some((length + added.map(<[u8]>::len).sum::<usize>(), names));
     }
+
     let heading = find_heading(output)?;
     let names = normalize(&output[heading.names..heading.end]);
     expected_names

@@ -39,6 +39,7 @@ impl PieceWorker {
                     .map(Some);
             }
         };
+
         let job = describe_job(context, &self.live);
         let attempt = self.watch.begin_attempt();
         let asked = resident
@@ -47,6 +48,7 @@ impl PieceWorker {
         let Some((mut finished, output)) = asked? else {
             return Ok(None);
         };
+
         attempt.end(&mut finished, &self.folders.out, &context.executor.masker);
         bundle.append(&output)?;
         let out = (template.uses_out() || self.watch.collects()).then_some(&*self.folders.out);
@@ -127,6 +129,7 @@ impl PieceWorker {
             Ok(invocation) => invocation,
             Err(reason) => return Ok(Err(reason)),
         };
+
         self.watch.choose(context.executor, subject);
         let started = Resident::start(
             context.executor,

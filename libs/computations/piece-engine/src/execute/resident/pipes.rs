@@ -89,6 +89,7 @@ impl Pipes {
         } else {
             READ_BYTES
         };
+
         Ok(Self {
             pid: child.pid,
             child,
@@ -180,9 +181,11 @@ impl Pipes {
             idle: 0,
         };
         let known_bytes = self.stdout.len();
+
         loop {
             self.send(input).during(WATCH)?;
             let awaits_reading = goal == Goal::Consumed && input.is_empty() && self.input.is_some();
+
             let time = began
                 .elapsed()
                 .saturating_sub(job.executor.measure_pauses().saturating_sub(earlier_pauses));
@@ -191,6 +194,7 @@ impl Pipes {
                 Some(limit) => limit.saturating_sub(time).min(CHECK_INTERVAL),
                 None => CHECK_INTERVAL,
             };
+
             let [has_stdout, has_stderr, has_room] = self
                 .poll(!input.is_empty() || awaits_reading, timeout)
                 .during(WATCH)?;
@@ -199,6 +203,7 @@ impl Pipes {
             if has_stdout || (is_consumed && count_waiting(self.child.stdout.as_ref()) > 0) {
                 self.read_stdout().during(WATCH)?;
             }
+
             let is_reached = match goal {
                 Goal::Output => self.stdout.len() > known_bytes,
                 Goal::Consumed | Goal::Line => {
@@ -208,6 +213,7 @@ impl Pipes {
             if has_stderr || (is_reached && count_waiting(self.child.stderr.as_ref()) > 0) {
                 self.read_stderr(job).during(WATCH)?;
             }
+
             let is_silent = !(has_stdout || has_stderr || has_room);
             match () {
                 () if is_reached && !input.is_empty() && goal == Goal::Line => {
@@ -268,6 +274,7 @@ impl Pipes {
                 None
             },
         ];
+
         let mut polled: Vec<_> = sources
             .iter()
             .flatten()
@@ -283,6 +290,7 @@ impl Pipes {
             Ok(_) | Err(Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
+
         let mut events = polled.iter().map(PollFd::revents);
         let [stdout, stderr, input] = sources.map(|source| {
             source
@@ -293,6 +301,7 @@ impl Pipes {
         if is_broken {
             self.close_input();
         }
+
         Ok([
             !stdout.is_empty(),
             !stderr.is_empty(),

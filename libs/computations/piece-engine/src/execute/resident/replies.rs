@@ -102,6 +102,7 @@ impl Resident {
         let Some(pipes) = &mut self.pipes else {
             return Ok(Err(Waited::Ended));
         };
+
         loop {
             if let Some(end) = memchr::memchr(b'\n', &pipes.stdout) {
                 let head = ReplyHead::parse(&pipes.stdout[..end]);
@@ -111,6 +112,7 @@ impl Resident {
                     Error::invalid("the function has disturbed Marea's pipe", hint)
                 });
             }
+
             match pipes.exchange(job, Goal::Output, limit)? {
                 Waited::Reached => {}
                 waited => return Ok(Err(waited)),
@@ -128,6 +130,7 @@ impl Resident {
         let Some(pipes) = &mut self.pipes else {
             return Ok(Err(Waited::Ended));
         };
+
         let mut missing = head.bytes;
         loop {
             let length = missing.min(pipes.stdout.len());
@@ -137,6 +140,7 @@ impl Resident {
             if missing == 0 {
                 return Ok(Ok(()));
             }
+
             match pipes.exchange(job, Goal::Output, None)? {
                 Waited::Reached => {}
                 waited => return Ok(Err(waited)),

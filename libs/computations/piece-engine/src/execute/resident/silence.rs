@@ -95,6 +95,7 @@ impl Resident {
         let Some(pipes) = &self.pipes else {
             return Ok(None);
         };
+
         let waited = match first_byte {
             _ if pipes.input.is_none() => Waited::Ended,
             Some(byte) => {
@@ -103,6 +104,7 @@ impl Resident {
             }
             None => self.await_idleness(job, pipes.pid)?,
         };
+
         // `cat` has echoed the first byte by now, so only a whole line counts.
         match (waited, self.pipes.as_ref().is_some_and(Pipes::has_line)) {
             (Waited::Reached, false) => Ok(None),
@@ -128,6 +130,7 @@ impl Resident {
                 (false, true) => backoff.next_pause(),
                 (false, false) => SECOND_LINE_TIME,
             };
+
             match self.wait(job, &[], Goal::Line, Some(time))? {
                 Waited::TimedOut if is_idle || !shows_idleness => return Ok(Waited::Reached),
                 Waited::TimedOut if began.elapsed() > MAX_SETTLE_TIME => {
@@ -147,6 +150,7 @@ impl Resident {
         let Some((finished, output)) = self.end(job, END_TIME)? else {
             return Ok(None);
         };
+
         if finished.record.ending != Ending::Success
             && (self.sent.is_none() || !matches!(finished.record.ending, Ending::TimedOut(_)))
         {
@@ -159,6 +163,7 @@ impl Resident {
                 finished.record.ending
             ));
         }
+
         let is_extra = self.protocol == Protocol::Lines
             && !output.is_empty()
             && output != Vec::from_iter(self.sent);

@@ -65,12 +65,14 @@ impl ObservedFiles {
                     &mut findings,
                 ),
             };
+
             self.folder_verdicts
                 .lock()
                 .entry(key)
                 .or_insert(FolderVerdict { findings, renewed })
                 .clone()
         });
+
         findings.extend(verdict.findings);
         verdict.renewed
     }
@@ -87,6 +89,7 @@ impl ObservedFiles {
             findings.push(change(CauseKind::Unrecorded, folder));
             return None;
         };
+
         let gone_paths: HashSet<RawText> =
             gone.iter().map(|name| locate_entry(folder, name)).collect();
         let mut remarks = vec![];
@@ -115,11 +118,13 @@ impl ObservedFiles {
                         && !self.is_ignored(path.as_path())
                         && !has_cache_tag(path.as_path())
                 });
+
             let paths = paths.filter(|path| {
                 !self.is_later_entry(viewer, path, &gone_paths, listing.start, &mut remarks)
             });
             findings.extend(paths.take(MAX_SET_CHANGES).map(|path| change(kind, &path)));
         }
+
         let has_changed = findings.len() > earlier_findings;
         findings.extend(remarks.into_iter().take(1));
         has_changed.then(|| {
@@ -141,6 +146,7 @@ impl ObservedFiles {
             findings.push(change(CauseKind::Unrecorded, folder));
             return None;
         };
+
         let paths = new.iter().map(|name| locate_entry(folder, name));
         let earlier_findings = findings.len();
         findings.extend(

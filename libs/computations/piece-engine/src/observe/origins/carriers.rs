@@ -109,6 +109,7 @@ impl ObservedFiles {
                 .iter()
                 .map(|path| &path.0)
                 .chain(uses.written.iter().map(|file| &file.path));
+
             let mut reader = CarrierReader {
                 uses_hashes: used
                     .any(|path| has_hash(path) && !self.places.is_in_working_folder(path)),
@@ -122,6 +123,7 @@ impl ObservedFiles {
             };
             carriers.iter().for_each(|carrier| reader.read(carrier));
         }
+
         self.find_missed_files(execution, uses);
         // When the piece runs again for those, a later run may have changed its other inputs, too.
         if !uses.wanted.is_empty() {
@@ -130,6 +132,7 @@ impl ObservedFiles {
             uses.wanted.sort_unstable();
             uses.wanted.dedup();
         }
+
         self.find_repeated_writes(execution, uses, &carriers);
     }
 }
@@ -147,6 +150,7 @@ impl CarrierReader<'_> {
                 || version.has_stamp(carrier.stamp)
                 || self.files.is_of_this_start(version)
         });
+
         let is_scratch = carrier.is_cache || !self.files.places.is_in_working_folder(&carrier.path);
         match version {
             _ if carrier.is_maintained && self.is_shared_index(carrier, version.as_ref()) => {}
@@ -210,12 +214,14 @@ impl CarrierReader<'_> {
             self.uses.wanted.push(path.clone());
             self.add(carrier, PathState::Tainted);
         }
+
         if !version.is_output() || (carrier.unchanged.is_none() && !is_foreign) {
             return;
         }
         if carrier.unchanged.is_none() {
             self.add(carrier, PathState::Replaced(carrier.stamp & WRITE_BITS));
         }
+
         let staleness = files
             .find_staleness(version, Viewer::OWN)
             .or_else(|| files.find_other_settings(version));
@@ -382,6 +388,7 @@ impl CarrierReader<'_> {
         let Some(staleness) = unseen.or(changes.first()).cloned() else {
             return false;
         };
+
         let may_be_checked = unseen.is_none();
         let mut remedy = Remedy::Delete(path.clone());
         match carrier.unchanged {
@@ -404,6 +411,7 @@ impl CarrierReader<'_> {
             None if may_be_checked => {}
             None => self.uses.continued.push((path.clone(), carrier.order)),
         }
+
         self.files.note_outdated(
             path,
             &Staleness {
@@ -426,6 +434,7 @@ impl CarrierReader<'_> {
         } else {
             self.files.list_unrelated(version)
         };
+
         let mut changes = vec![];
         for (verdict, is_shared) in self
             .files
@@ -445,6 +454,7 @@ impl CarrierReader<'_> {
                     })
                     .cloned(),
             );
+
             let key = (Arc::as_ptr(&verdict), unrelated.is_empty());
             if (is_shared || !is_collected)
                 && self.inherited.insert(key, Arc::clone(&verdict)).is_none()
@@ -452,6 +462,7 @@ impl CarrierReader<'_> {
                 self.add_current(&verdict, version.run, carrier.order, unrelated);
             }
         }
+
         changes.extend(self.files.find_other_settings(version));
         changes
     }
@@ -469,6 +480,7 @@ impl CarrierReader<'_> {
                 path.1 != PathState::Disturbed && (run == OWN_RUN || !files.has_changed(path))
             })
         };
+
         let set = (verdict.current.len() >= MIN_INHERITED_SET).then(|| {
             verdict.inherited.get_or_init(|| {
                 let paths: Vec<ObservedPath> = paths().cloned().collect();
@@ -490,6 +502,7 @@ impl CarrierReader<'_> {
         {
             return self.uses.sets.push((*id, order));
         }
+
         for path in paths() {
             if !self.is_left_out(&path.0, unrelated) {
                 self.uses.add(order, path.clone());

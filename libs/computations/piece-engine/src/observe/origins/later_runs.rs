@@ -112,6 +112,7 @@ impl ObservedFiles {
             .iter()
             .any(|version| version.file().kind.state().is_some());
         let is_packed = removal.file().kind == VersionKind::Packed;
+
         if is_packed && !is_made {
             let run = &origins.run(removal.run).name;
             let note = format!(
@@ -151,6 +152,7 @@ impl ObservedFiles {
         let Some(inner) = viewer.enter(version.run) else {
             return true;
         };
+
         // Two runs may each edit an output of the other.
         self.verdicts.lock().reusable.insert(key, true);
         let has_outputs = inner.call(|| {
@@ -166,6 +168,7 @@ impl ObservedFiles {
             }
             !findings.iter().any(Finding::is_change)
         });
+
         let is_reusable = has_outputs
             && !version.origin.has_failed
             && self
@@ -191,6 +194,7 @@ impl ObservedFiles {
             let removal = self.origins().find_removal(path).filter(is_later);
             return removal.is_some_and(|removal| self.accepts_removal(path, &removal, findings));
         }
+
         if gone.is_empty() {
             return false;
         }
@@ -212,6 +216,7 @@ impl ObservedFiles {
         let mut removed = RemovedFiles::default();
         let mut packers = HashSet::new();
         let mut listed = HashSet::new();
+
         for path in paths {
             listed.insert(hash_quickly(&path.as_path()));
             if origins.find_maker(&path).is_none() {
@@ -219,6 +224,7 @@ impl ObservedFiles {
             } else if !path.as_path().exists() && origins.find_removal(&path).is_some() {
                 removed.paths.push(path.as_path().to_owned());
             }
+
             let versions = origins.list_versions(&path);
             let files = versions
                 .iter()
@@ -233,6 +239,7 @@ impl ObservedFiles {
                 .archives
                 .extend(outputs.map(|file| file.path.as_path().to_owned()));
         }
+
         removed
             .archives
             .retain(|archive| !listed.contains(&hash_quickly(&archive.as_path())));

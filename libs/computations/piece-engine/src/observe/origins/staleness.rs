@@ -85,6 +85,7 @@ impl ObservedFiles {
         if self.is_of_this_start(version) {
             return None;
         }
+
         viewer.call(|| {
             let mut changes = vec![];
             for (position, part) in version.origin.reads.iter().enumerate().take(parts) {
@@ -181,6 +182,7 @@ impl ObservedFiles {
                 .extend(is_known.then(|| Finding::Remark("killed", describe_unknown_origin(path))));
             return false;
         };
+
         if version.run != viewer.run && self.find_skipped_maker(&version).is_some() {
             let run = &origins.run(version.run).name;
             let verb = origins.advise_removal(path);
@@ -189,6 +191,7 @@ impl ObservedFiles {
             );
             findings.push(Finding::Remark("skipped edit", note));
         }
+
         let mut staleness = (is_known || version.is_output())
             .then(|| self.find_staleness(&version, viewer))
             .flatten();
@@ -198,6 +201,7 @@ impl ObservedFiles {
         let Some(staleness) = staleness else {
             return false;
         };
+
         // Its writer runs again in this start, and may make it again.
         if !is_known && version.run == viewer.run && staleness.remedy == Remedy::Start(viewer.run) {
             findings.push(Finding::Change(staleness.cause));
@@ -280,6 +284,7 @@ impl ObservedFiles {
             let has_room = files.len() < MAX_OUTDATED_FILES;
             files.extend(has_room.then(|| file.clone()));
         }
+
         self.add_fault("outdated", path, || {
             let reason = staleness.cause.describe(false);
             let origins = self.origins();

@@ -138,6 +138,7 @@ impl ObservedFiles {
             next = set.parent;
             pending.push((id, set));
         }
+
         let mut verdict = next.and_then(find_known);
         for (id, set) in pending.into_iter().rev() {
             let own = Arc::new(self.judge_paths(version, &set.paths, viewer));
@@ -148,6 +149,7 @@ impl ObservedFiles {
                 parent: set.parent,
                 worst,
             };
+
             self.verdicts
                 .lock()
                 .sets
@@ -173,6 +175,7 @@ impl ObservedFiles {
                 ..Verdict::default()
             };
         }
+
         let ignored = parse_ignored(&version.origin.ignored);
         let mut verdict = Verdict::default();
         for path in paths
@@ -182,6 +185,7 @@ impl ObservedFiles {
             let mut findings = vec![];
             self.examine_as(viewer, &path, &mut findings);
             let is_changed = findings.iter().any(Finding::is_change);
+
             let changes = findings.into_iter().filter_map(|finding| match finding {
                 Finding::Change(cause) => Some(Staleness {
                     was_read: matches!(path.1, PathState::Read(_)),
@@ -194,12 +198,14 @@ impl ObservedFiles {
                 }),
                 _ => None,
             });
+
             verdict.changes.extend(changes.filter(|change| {
                 !self.places.matches_any(&ignored, change.source.as_path())
                     && !self.is_own_work(version.run, change)
             }));
             verdict.current.extend((!is_changed).then_some(path));
         }
+
         verdict.changes.sort_by_key(Staleness::needs_deletion);
         verdict.changes.truncate(MAX_SET_CHANGES);
         verdict

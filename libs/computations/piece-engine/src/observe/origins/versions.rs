@@ -63,6 +63,7 @@ impl ObservedFiles {
             .iter()
             .filter_map(|file| Some((self.continue_version(file)?, file.closed)))
             .collect();
+
         let has_origin = |file: &FileVersion| {
             !matches!(file.kind, VersionKind::Shared(_)) || !file.edited.is_empty()
         };
@@ -75,6 +76,7 @@ impl ObservedFiles {
         if cuts.len() > MAX_PARTS {
             cuts.drain(MAX_PARTS / 2..cuts.len() - MAX_PARTS / 2);
         }
+
         let mut reads = self.divide_reads(uses, &cuts, number);
         if let Some(first) = reads.first_mut() {
             first.sets.extend(kept.sets);
@@ -83,11 +85,13 @@ impl ObservedFiles {
         for (file, closed) in files.iter_mut().filter(|(file, _)| has_origin(file)) {
             file.parts = cuts.partition_point(|cut| cut < closed) + 1;
         }
+
         let files: Vec<FileVersion> = files
             .into_iter()
             .map(|(file, _)| file)
             .chain(wanted)
             .collect();
+
         let has_tool_cache = files.iter().any(|file| {
             matches!(file.kind, VersionKind::Scratch(_)) && self.places.is_tool_cache(&file.path)
         });
@@ -104,6 +108,7 @@ impl ObservedFiles {
         } else {
             vec![]
         };
+
         self.store_origin(Origin {
             has_failed: execution.has_failed,
             own_files,
@@ -116,6 +121,7 @@ impl ObservedFiles {
     fn divide_reads(&self, uses: &ReadUses, cuts: &[u32], number: u32) -> Vec<Observation> {
         let mut parts = vec![Observation::default(); cuts.len()];
         let locate = |order: &u32| cuts.partition_point(|cut| cut <= order);
+
         for (path, order) in uses
             .paths
             .iter()
@@ -139,6 +145,7 @@ impl ObservedFiles {
                 .into_iter()
                 .for_each(|part| part.sets.push(*id));
         }
+
         parts
             .into_iter()
             .map(|part| {
@@ -167,6 +174,7 @@ impl ObservedFiles {
             paths: vec![source],
             ..Observation::default()
         }];
+
         self.store_origin(Origin {
             reads,
             settings: 0,
@@ -200,6 +208,7 @@ impl ObservedFiles {
         if self.has_origin(path, record) || self.writes.lock().find_log(path).is_some() {
             return None;
         }
+
         let own = self
             .origins()
             .list_versions(path)
@@ -234,6 +243,7 @@ impl ObservedFiles {
                     let content = content?
                         .and_then(|content| hash_bytes(content, file.bytes))
                         .ok()?;
+
                     let kind = VersionKind::Output(Fingerprint {
                         content,
                         bytes: file.bytes,
@@ -263,6 +273,7 @@ impl ObservedFiles {
         if files.is_empty() {
             return;
         }
+
         files.iter_mut().for_each(|file| file.parts = 1);
         let mut reads = Observation::default();
         for observation in list_reads() {
@@ -276,6 +287,7 @@ impl ObservedFiles {
         }
         reads.sets.sort_unstable();
         reads.sets.dedup();
+
         self.store_origin(Origin {
             start: record.start,
             kept_changes: record.kept_changes,

@@ -26,6 +26,7 @@ impl UseReader<'_, '_> {
         unchanged: Option<Fingerprint>,
     ) {
         let Some(stat) = used.found else { return };
+
         let stamp = stamp_file(stat);
         let changed = read_change_time(stat);
         // Python checks its bytecode, and the user's own files are those that the command names.
@@ -35,6 +36,7 @@ impl UseReader<'_, '_> {
             may_be_left && self.killed.iter().any(|period| period.contains(&changed));
         let is_new = class != PathClass::Incidental
             && changed + find_clock_tick(stat).as_micros() as u64 > self.files.start.time * 1_000;
+
         if is_of_killed_start || is_new || self.files.origins().may_know(name, stamp) {
             self.found.carriers.push(Carrier {
                 path: name.clone(),
@@ -63,6 +65,7 @@ impl UseReader<'_, '_> {
         else {
             return;
         };
+
         let name = places.shorten(&used.path);
         if after.is_some() {
             let read = states

@@ -165,6 +165,7 @@ impl UseReader<'_, '_> {
             after.is_some_and(|after| (after.inode, after.bytes) == (state.inode, state.bytes))
         });
         let continues = used.reads_earlier || after.is_none() || !used.is_overwritten();
+
         // The state of a link is that of its target, which the piece has not written.
         if after.is_none() || !used.path.is_symlink() {
             self.found.written.push(WrittenFile {
@@ -223,6 +224,7 @@ impl UseReader<'_, '_> {
                 Some(stat),
             );
         }
+
         // A file that grows with each piece would be read again and again.
         let state = if used.before.is_none() || used.is_overwritten() {
             self.read_state(used, stat)
@@ -230,6 +232,7 @@ impl UseReader<'_, '_> {
             describe_stamp(stat)
         };
         self.add_version(used, name, VersionKind::Scratch(state), Some(stat));
+
         let file_name = used.path.file_name().unwrap_or_default();
         // It may be a result, so its loss is reported.
         if scratch == Scratch::Stored

@@ -34,6 +34,7 @@ impl Layout {
             .map(<[u8]>::trim_ascii_end);
         let mut lines = lines.skip_while(|line| matches!(line.first(), None | Some(b';' | b'#')));
         let mark = lines.next().and_then(|line| line.first());
+
         match (
             group_lines,
             mark,
@@ -71,6 +72,7 @@ impl Layout {
             }
             Self::Fastq(part) => part,
         };
+
         let line = line.trim_ascii_end();
         *part = match (*part, line.first()) {
             (FastqPart::Name, None) => return Ok(false),

@@ -25,6 +25,7 @@ pub(super) fn is_json_lines(beginning: &[u8], name: &str) -> Result<bool> {
     while is_comment(text) {
         text = memchr::memchr(b'\n', text).map_or(&[], |end| text[end..].trim_ascii_start());
     }
+
     let begins_object = |text: &[u8]| {
         text.strip_prefix(b"{")
             .is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\""))
@@ -65,6 +66,7 @@ pub(super) fn list_objects(
         }
         Ok(())
     })?;
+
     let mut spellings = HashMap::new();
     for column in &columns {
         if let Some(other) = spellings.insert(normalize_name(column), column) {
@@ -75,6 +77,7 @@ pub(super) fn list_objects(
             ));
         }
     }
+
     let mut list = PieceList::new(PieceKind::Rows(columns), limit)?;
     list.notes.extend(describe_comments(name, &comments));
     reader.rewind().during(&format!("read {name}"))?;
@@ -103,6 +106,7 @@ fn visit_objects(
             .read_until(b'\n', &mut line)
             .during(&action)?;
         remove_byte_order_mark(&mut line);
+
         let refuse = |fault, hint| {
             Err(Error::invalid(
                 format!("{name}:{number}: this line {fault}"),

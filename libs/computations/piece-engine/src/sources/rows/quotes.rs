@@ -48,6 +48,7 @@ impl<R: BufRead> RowReader<R> {
         if !row.text.contains(&b'"') {
             return Ok(Some(row));
         }
+
         if dialect.separators == b"\t" && is_free_text(&row, dialect, columns) {
             self.first_free_text.get_or_insert(row.line);
             let line = self.read_again(&row)?;
@@ -61,9 +62,11 @@ impl<R: BufRead> RowReader<R> {
                 open: false,
             }));
         }
+
         if self.first_escape.is_none() && !has_escaped_quote(&row.text, dialect) {
             return Ok(Some(row));
         }
+
         self.first_escape.get_or_insert(row.line);
         let mut converter = EscapeConverter {
             dialect,
@@ -78,6 +81,7 @@ impl<R: BufRead> RowReader<R> {
             }
             converter.add_line(&line);
         }
+
         Ok(Some(Row {
             line: row.line,
             text: converter.text,
@@ -143,6 +147,7 @@ fn is_free_text(row: &Row, dialect: Dialect, columns: usize) -> bool {
 fn has_escaped_quote(text: &[u8], dialect: Dialect) -> bool {
     let mut is_quoted = false;
     let mut at = 0;
+
     while at < text.len() {
         match &text[at..] {
             [b'"', ..] if !is_quoted => is_quoted = begins_cell(&text[..at], dialect),

@@ -60,11 +60,13 @@ impl CallRound<'_> {
         if let Some(reason) = self.context.memory_limit.and_then(MemoryLimit::take_excess) {
             finished.record.ending = Ending::OutOfMemory(reason);
         }
+
         let mut ended = vec![];
         for number in numbers {
             let Some(mut call) = self.state.queue.running.remove(&number) else {
                 continue;
             };
+
             self.remove_folders(number, call.pieces.len(), has_out)?;
             let mut own = self.complete_attempt(&mut call, &mut finished);
             if is_late
@@ -75,6 +77,7 @@ impl CallRound<'_> {
             }
             ended.extend(self.fail_call(call, own, bundle)?);
         }
+
         if self.resident.is_none() {
             self.state.queue.restart_running();
         }
@@ -111,6 +114,7 @@ impl CallRound<'_> {
         let Some(mut call) = self.state.queue.fail(call, may_retry, self.read_clock()) else {
             return Ok(None);
         };
+
         let record = self
             .context
             .executor
@@ -157,10 +161,12 @@ impl CallRound<'_> {
                 "do not call os.fork",
             ));
         };
+
         let Finished {
             record: mut shared,
             stderr: log,
         } = self.complete_attempt(&mut call, &mut finished);
+
         let begin = bundle.end();
         let mut records = vec![];
         for position in 0..call.pieces.len() {
@@ -176,6 +182,7 @@ impl CallRound<'_> {
                     return self.settle_crash(end, has_out, bundle);
                 }
             };
+
             // The log of a batch is that of its first piece, and of those that have failed.
             let stderr = if position == 0 || failure.is_some() {
                 log.clone()
@@ -188,6 +195,7 @@ impl CallRound<'_> {
                 cpu_micros: std::mem::take(&mut shared.cpu_micros),
                 ..shared.clone()
             };
+
             let out = has_out.then(|| self.locate_out(number, position));
             records.push(self.context.executor.store_outputs(
                 Finished { record, stderr },
@@ -196,6 +204,7 @@ impl CallRound<'_> {
                 bundle,
             )?);
         }
+
         self.remove_folders(number, call.pieces.len(), has_out)?;
         let mut ended = vec![];
         for (listed, mut record) in call.pieces.into_iter().zip(records) {

@@ -155,10 +155,12 @@ impl CallQueue {
             }
             return None;
         }
+
         call.failures += 1;
         if !may_retry || call.failures > self.retries {
             return Some(call);
         }
+
         self.waiting.push_back(Call {
             begin: now + RETRY_BACKOFF.pause_after(call.failures - 1),
             ..call

@@ -10,8 +10,10 @@ pub fn quote_text(text: &str) -> String {
 /// Quotes a path for a shell, if it has characters that need this.
 pub fn quote_path(path: &Path) -> String {
     let path = path.display().to_string();
-    let is_plain = |c: char| c.is_alphanumeric() || "/._-+:,@%".contains(c);
-    if path.chars().all(is_plain) {
+    if path
+        .chars()
+        .all(|c| c.is_alphanumeric() || "/._-+:,@%".contains(c))
+    {
         path
     } else {
         quote_text(&path)

@@ -58,14 +58,16 @@ impl Table {
 
     fn widths(&self) -> Vec<usize> {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
-        let width = |i: usize| {
-            self.rows
-                .iter()
-                .filter_map(|r| r.get(i))
-                .map(|c: &Cell| c.text.width())
-                .max()
-        };
-        (0..columns).map(|i| width(i).unwrap_or(0)).collect()
+        (0..columns)
+            .map(|i| {
+                self.rows
+                    .iter()
+                    .filter_map(|r| r.get(i))
+                    .map(|c| c.text.width())
+                    .max()
+                    .unwrap_or(0)
+            })
+            .collect()
     }
 
     /// Returns the number of lines that the table takes on a terminal with this many columns.
@@ -82,11 +84,15 @@ impl Table {
     pub fn shorten(&mut self, lines: usize, columns: usize) -> usize {
         let widths = self.widths();
         let mut taken = 0;
-        let fits = |row: &&Vec<Cell>| {
-            taken += count_lines(row, &widths, columns);
-            taken <= lines
-        };
-        let kept = self.rows.iter().take_while(fits).count().max(1);
+        let kept = self
+            .rows
+            .iter()
+            .take_while(|row| {
+                taken += count_lines(row, &widths, columns);
+                taken <= lines
+            })
+            .count()
+            .max(1);
         let removed = self.rows.len().saturating_sub(kept);
         self.rows.truncate(kept);
         removed

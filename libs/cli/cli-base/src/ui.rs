@@ -35,8 +35,10 @@ pub fn add_server(program: &str, server: &str) -> String {
     if server.contains('@') {
         return format!("{program} --server URL");
     }
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || ":/.-_~%".contains(c);
-    if server.chars().all(is_plain) {
+    if server
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || ":/.-_~%".contains(c))
+    {
         return format!("{program} --server {server}");
     }
     // Some shells expand brackets, which surround IPv6 addresses.

@@ -8,12 +8,13 @@ use pieces::sources::BucketAddress;
 
 /// Returns the address if the argument of an option is one, instead of a path.
 pub fn parse_address(option: &str, path: &Path) -> Result<Option<BucketAddress>, Failure> {
-    let parse = || {
-        path.to_string_lossy()
-            .parse()
-            .map_err(|message| Failure::usage(format!("{option}: {message}")))
-    };
-    BucketAddress::is_meant(path).then(parse).transpose()
+    if !BucketAddress::is_meant(path) {
+        return Ok(None);
+    }
+    path.to_string_lossy()
+        .parse()
+        .map(Some)
+        .map_err(|message| Failure::usage(format!("{option}: {message}")))
 }
 
 /// Returns the value of a variable: that of `--set`, or else the user's.

@@ -35,13 +35,12 @@ struct Surplus {
 pub fn run(options: &CleanOptions, ui: &mut Ui) -> CommandResult {
     let mut found = vec![];
     let runs = open_local_runs()?.list()?;
-    let is_running = |run: &&RunFolder| {
-        run.read_status()
-            .is_ok_and(|status| !status.phase.has_ended())
-    };
     let busy: Vec<RawText> = runs
         .iter()
-        .filter(is_running)
+        .filter(|run| {
+            run.read_status()
+                .is_ok_and(|status| !status.phase.has_ended())
+        })
         .filter_map(|run| run.read_working_folder().ok())
         .collect();
     for run in runs {

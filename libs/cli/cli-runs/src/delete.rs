@@ -109,12 +109,11 @@ async fn request_deletion(
     let deletes_kept =
         (options.prune_volumes || options.prune_cluster_wide) && !status.kept.is_empty();
     if status.state == State::RolledBack && !deletes_kept {
-        let text = match options.purge {
-            true => client
-                .purge_task(&id)
-                .await
-                .map(|()| format!("purged task {name}"))?,
-            false => format!("task {name} was deleted already"),
+        let text = if options.purge {
+            client.purge_task(&id).await?;
+            format!("purged task {name}")
+        } else {
+            format!("task {name} was deleted already")
         };
         ui.print_result(&accepted_deletion(&status), name, text)?;
         return Ok(None);

@@ -25,11 +25,10 @@ const MAX_STEPS: usize = 100;
 
 /// Runs the command `explain`.
 pub fn run(options: &ExplainOptions, ui: &mut Ui) -> CommandResult {
-    let missing = |failure: Failure| {
+    let folder = find_local_run(&options.name).map_err(|failure| {
         failure
             .hint("only runs on this computer are observed; list them with `{marea} list --local`")
-    };
-    let folder = find_local_run(&options.name).map_err(missing)?;
+    })?;
     let (label, piece, record) = match find_piece(&folder.open_data()?, &options.piece)? {
         LoggedStep::Piece(state) => (state.listed.piece.label(), state.listed.piece, state.record),
         LoggedStep::Join(record) => ("--join".to_owned(), Piece::default(), Some(record)),
@@ -106,10 +105,9 @@ fn describe_limits(record: &Record) -> Vec<(&'static str, String)> {
 
 /// Returns the lines about the paths. Unless `lists_all`, installed files and searches in vain there are only counted.
 fn list_paths(paths: &[ExplainedPath], lists_all: bool) -> Vec<(&'static str, String)> {
-    let is_shown = |path: &&ExplainedPath| lists_all || !path.is_installed();
     let mut lines: Vec<_> = paths
         .iter()
-        .filter(is_shown)
+        .filter(|path| lists_all || !path.is_installed())
         .map(|path| (name_use(path.usage), path.path.to_string()))
         .collect();
     if let hidden @ 1.. = paths.len() - lines.len() {
@@ -158,12 +156,9 @@ pub(crate) fn refuse_outdated(
             .find_earlier_run()
             .and_then(|name| Some((name.to_owned(), find_local_run(name).ok()?)));
         // An earlier step that cannot be read says nothing about this one.
-        let is_behind = |(_, earlier): &&(String, RunFolder)| {
-            inspector.follows(earlier).is_ok_and(|follows| !follows)
-        };
         let behind = earlier
             .iter()
-            .find(is_behind)
+            .find(|(_, earlier)| inspector.follows(earlier).is_ok_and(|follows| !follows))
             .map(|(name, _)| format!("`{name}` has other results now"));
         // The first step of the chain is the one to repeat first.
         outdated = behind

@@ -42,8 +42,12 @@ pub fn print_explanation(
         ui.print_line(ui.paint(Tone::Dim, text))?;
     }
 
-    let is_container = |kind: &str| ["Namespace", "CustomResourceDefinition"].contains(&kind);
-    if can_prune && status.kept.iter().any(|object| is_container(&object.kind)) {
+    if can_prune
+        && status
+            .kept
+            .iter()
+            .any(|object| ["Namespace", "CustomResourceDefinition"].contains(&object.kind.as_str()))
+    {
         let text = format!(
             "definitions and Namespaces are kept with the objects that they hold, for the next task named {}\n\
              to delete those without a mark to keep, other tasks' objects or volumes: {} delete {} --prune-cluster-wide",

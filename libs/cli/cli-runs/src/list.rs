@@ -75,10 +75,10 @@ pub async fn run(client: &Client, options: &ListOptions, ui: &mut Ui) -> Command
         }
     }
     // The table of tasks has the others.
-    let is_listed = |name: &str| more || tasks.iter().any(|task| task.name.as_str() == name);
     applications.retain(|status| {
-        status.report.state != task_model::api::ApplicationState::Carried
-            || !is_listed(&status.report.name)
+        let name: &str = &status.report.name;
+        let is_listed = more || tasks.iter().any(|task| task.name.as_str() == name);
+        status.report.state != task_model::api::ApplicationState::Carried || !is_listed
     });
     if !applications.is_empty() {
         ui.print_line("")?;
@@ -158,7 +158,6 @@ async fn read_tasks(
         state: options.state,
         name: options.name.as_deref(),
     };
-    let is_shown = |task: &TaskStatus| !options.hide_deleted || task.state != State::RolledBack;
     // With `--hide-deleted`, most tasks of a page may be left out, so each request asks for `MAX_TASKS_PER_REQUEST`.
     // Without it, one task more than the limit shows that there are more.
     let page_size = if options.hide_deleted {
@@ -176,7 +175,11 @@ async fn read_tasks(
                 page_size.min(MAX_TASKS_PER_REQUEST),
             )
             .await?;
-        tasks.extend(page.tasks.into_iter().filter(is_shown));
+        tasks.extend(
+            page.tasks
+                .into_iter()
+                .filter(|task| !options.hide_deleted || task.state != State::RolledBack),
+        );
         cursor = page.next;
         let more = tasks.len() > limit;
         if more || cursor.is_none() {

@@ -76,9 +76,9 @@ pub async fn log_out(global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
 
 fn open_server(global: &GlobalOptions) -> Result<(Client, SessionFile), Failure> {
     let client = Client::new(&global.server, None)?.for_command_line();
-    let missing =
-        || Failure::usage("there is no folder for the login").hint("set HOME or XDG_CONFIG_HOME");
-    let file = SessionFile::find(&client.server()).ok_or_else(missing)?;
+    let file = SessionFile::find(&client.server()).ok_or_else(|| {
+        Failure::usage("there is no folder for the login").hint("set HOME or XDG_CONFIG_HOME")
+    })?;
     Ok((client, file))
 }
 

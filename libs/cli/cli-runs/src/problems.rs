@@ -71,8 +71,9 @@ mod tests {
     #[test]
     fn many_problems_end_with_the_command_that_shows_all() {
         let ui = Ui::new("marea".to_owned(), OutputFormat::Table, ColorWhen::Never);
-        let problem = |n: usize| Problem::error("refused", format!("reason {n}"));
-        let problems: Vec<Problem> = (0..MAX_LINES + 2).map(problem).collect();
+        let problems: Vec<Problem> = (0..MAX_LINES + 2)
+            .map(|n| Problem::error("refused", format!("reason {n}")))
+            .collect();
         let lines = summarize(&problems, &"shop".parse().expect("a name"), &ui);
         assert_eq!(
             lines.last().expect("lines"),

@@ -55,9 +55,10 @@ impl ProgressLine {
     pub fn show(&self, width: usize, ui: &Ui) -> String {
         let subject = escape_controls(&self.subject);
         let text = escape_controls(&self.text);
-        let gap = match subject.width() > width {
-            true => format!("\n{:indent$}", "", indent = width + OTHER_WIDTH),
-            false => " ".to_owned(),
+        let gap = if subject.width() > width {
+            format!("\n{:indent$}", "", indent = width + OTHER_WIDTH)
+        } else {
+            " ".to_owned()
         };
         let subject = ui.paint(self.tone, pad_text(&subject, width));
         format!("  {:<7} {subject}{gap}{text}", self.after)
@@ -142,14 +143,15 @@ impl Progress {
             .max(self.known.map_or(0, |known| known.count));
         if status.desired_revision == self.revision && object_count > MANY_OBJECTS {
             let after = format_elapsed(status.updated.duration_since(start));
-            match earlier {
-                true => self.object_summary.skip(&status.objects),
-                false => lines.extend(self.object_summary.report(
+            if earlier {
+                self.object_summary.skip(&status.objects);
+            } else {
+                lines.extend(self.object_summary.report(
                     &status.objects,
                     &after,
                     revision.state,
                     Instant::now(),
-                )),
+                ));
             }
         } else if status.desired_revision == self.revision {
             let fresh: Vec<ProgressLine> = status
@@ -157,7 +159,9 @@ impl Progress {
                 .iter()
                 .filter_map(|o| self.report_object(o, status, start))
                 .collect();
-            lines.extend(fresh.into_iter().filter(|_| !earlier));
+            if !earlier {
+                lines.extend(fresh);
+            }
         }
         if ended && self.reported_state != Some(revision.state) {
             lines.extend(
@@ -226,9 +230,11 @@ impl Progress {
             State::ApplyingInCluster => shorten_added(&describe_added(&of.added)),
             State::Done => describe_healthy(&status.objects),
             State::Failed | State::Rejected | State::RollbackBlocked => {
-                let reverted = status
-                    .describe_automatic_revert()
-                    .filter(|_| of.revision == status.desired_revision);
+                let reverted = if of.revision == status.desired_revision {
+                    status.describe_automatic_revert()
+                } else {
+                    None
+                };
                 format_count(count_errors(of), "problem")
                     + &reverted.map(|text| format!("; {text}")).unwrap_or_default()
             }
@@ -331,12 +337,15 @@ fn describe_object(object: &ObjectStatus) -> String {
 
 /// Describes added defaults, for example `automountServiceAccountToken: false in Deployment/web`.
 pub fn describe_added(added: &[String]) -> String {
-    let describe = |line: &String| match line.rsplit_once(": ") {
-        // The line of an added autoscaler names no objects.
-        Some((what, objects)) if objects.contains('/') => format!("{what} in {objects}"),
-        _ => line.clone(),
-    };
-    added.iter().map(describe).collect::<Vec<_>>().join("; ")
+    added
+        .iter()
+        .map(|line| match line.rsplit_once(": ") {
+            // The line of an added autoscaler names no objects.
+            Some((what, objects)) if objects.contains('/') => format!("{what} in {objects}"),
+            _ => line.clone(),
+        })
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 /// Shortens the description of added defaults, which names every object.

@@ -93,14 +93,14 @@ async fn deliver_run(
                 .as_deref()
                 .unwrap_or("it has not listed its pieces yet"),
         );
-        let missing =
-            || Failure::failed(format!("the run {} has no result: {reason}", status.name));
         let EarlierResult {
             total,
             done,
             file_count,
             folder_count,
-        } = status.earlier.ok_or_else(missing)?;
+        } = status.earlier.ok_or_else(|| {
+            Failure::failed(format!("the run {} has no result: {reason}", status.name))
+        })?;
         let error = Some(format!(
             "they are from an earlier start, because the latest has none: {reason}"
         ));
@@ -236,11 +236,10 @@ async fn save(
     overwrite: bool,
     ui: &mut Ui,
 ) -> CommandResult {
-    let failed = |error| write_failure(path, &error);
     write_file(path, overwrite, ui, async |file| {
         copy(result, file)
             .await
-            .map_err(|error| error.describe(failed))
+            .map_err(|error| error.describe(|error| write_failure(path, &error)))
     })
     .await
 }

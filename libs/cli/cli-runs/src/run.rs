@@ -16,8 +16,6 @@ mod signals;
 mod source;
 mod upload;
 
-use std::path::PathBuf;
-
 use buckets::Bucket;
 use cli_base::{
     CommandResult, connect::create_client, failure::Failure, options::GlobalOptions, report, ui::Ui,
@@ -95,13 +93,16 @@ pub async fn run(
 
 /// Finds the files of each `--input`.
 fn find_inputs(options: &ComputationOptions, limit: u32) -> Result<Vec<InputFiles>, Failure> {
-    let find = |path: &PathBuf| {
-        Ok((
-            path.clone(),
-            source::find_files("--input", std::slice::from_ref(path), options, limit)?,
-        ))
-    };
-    options.input.iter().map(find).collect()
+    options
+        .input
+        .iter()
+        .map(|path| {
+            Ok((
+                path.clone(),
+                source::find_files("--input", std::slice::from_ref(path), options, limit)?,
+            ))
+        })
+        .collect()
 }
 
 /// Checks the command against the pieces, and warns about likely mistakes.
@@ -115,11 +116,11 @@ fn check_commands(
         return Ok(commands);
     };
     template.find_warnings().into_iter().for_each(warn);
-    template
-        .find_careless_loop()
-        .filter(|_| run.batch_size() > 1)
-        .into_iter()
-        .for_each(warn);
+    if run.batch_size() > 1
+        && let Some(warning) = template.find_careless_loop()
+    {
+        warn(warning);
+    }
     let unused = run
         .grid
         .list_names()
@@ -173,10 +174,11 @@ async fn list_objects(
 ) -> Result<(PieceList, Bucket), Failure> {
     let bucket = open_bucket(address, &options.run.set)?;
     let save = find_save_address(options)?;
-    let list = move || bucket.list_pieces(save.as_ref()).map(|list| (list, bucket));
-    Ok(tokio::task::spawn_blocking(list)
-        .await
-        .map_err(Failure::failed)??)
+    Ok(tokio::task::spawn_blocking(move || {
+        bucket.list_pieces(save.as_ref()).map(|list| (list, bucket))
+    })
+    .await
+    .map_err(Failure::failed)??)
 }
 
 fn warn(text: String) {

@@ -208,14 +208,9 @@ fn explain_end(run: &Run, status: &RunStatus) -> Option<Failure> {
             Failure::failed(error)
         }
         (_, Some(failed)) => {
-            let is_plain = |label: &str| {
-                label
-                    .bytes()
-                    .all(|byte| byte.is_ascii_alphanumeric() || b"./_".contains(&byte))
-            };
             let piece = match failed.label.as_str() {
                 "--join" => "join".to_owned(),
-                label if is_plain(label) && !label.is_empty() => label.to_owned(),
+                label if is_plain_label(label) && !label.is_empty() => label.to_owned(),
                 _ => format!("'#{}'", failed.index),
             };
             Failure::failed(error).hint(format_args!(
@@ -227,6 +222,13 @@ fn explain_end(run: &Run, status: &RunStatus) -> Option<Failure> {
         }
         (_, None) => Failure::failed(error),
     })
+}
+
+/// Returns whether `label` can be written after `--piece` without quotes.
+fn is_plain_label(label: &str) -> bool {
+    label
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"./_".contains(&byte))
 }
 
 /// Fails after the successful pieces of an incomplete run were delivered.

@@ -15,7 +15,7 @@ use client::Client;
 use jiff::Timestamp;
 use pieces::RunStatus;
 use task_model::{
-    Health, ObjectStatus, Problem, State, TaskName, TaskStatus,
+    Health, ObjectStatus, State, TaskName, TaskStatus,
     api::FollowStatus,
     object::group_unhealthy,
     status::{CERTIFICATE_EXPIRES, REVERTED, RevisionStatus, format_elapsed},
@@ -343,15 +343,14 @@ fn print_grouped_objects(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     let mut table = Table::new(&["KIND", "HEALTHY", "PROGRESSING", "DEGRADED"]);
     for (kind, counts) in kinds {
         let tones = [Tone::Good, Tone::Busy, Tone::Bad].into_iter().zip(counts);
-        let count = |(tone, n): (Tone, usize)| {
+        let mut row = vec![kind.into()];
+        row.extend(tones.map(|(tone, n)| {
             if n == 0 {
                 cell(Tone::Dim, "-")
             } else {
                 cell(tone, n.to_string())
             }
-        };
-        let mut row = vec![kind.into()];
-        row.extend(tones.map(count));
+        }));
         table.row(row);
     }
     table.print(ui)?;
@@ -437,27 +436,26 @@ fn print_problems(
     wide: bool,
     ui: &mut Ui,
 ) -> CommandResult {
-    let shown: Vec<String> = match wide {
-        true => revision
+    let shown: Vec<String> = if wide {
+        revision
             .problems
             .iter()
             .map(|problem| problems::format_problem(problem, ui))
-            .collect(),
-        false => {
-            let errors = revision
-                .problems
-                .iter()
-                .filter(|p| p.is_error())
-                .cloned()
-                .collect::<Vec<_>>();
-            let expiring = revision
-                .problems
-                .iter()
-                .filter(|problem| problem.code == CERTIFICATE_EXPIRES);
-            let mut lines = problems::summarize(&errors, task, ui);
-            lines.extend(expiring.map(|problem| problems::format_problem(problem, ui)));
-            lines
-        }
+            .collect()
+    } else {
+        let errors = revision
+            .problems
+            .iter()
+            .filter(|p| p.is_error())
+            .cloned()
+            .collect::<Vec<_>>();
+        let expiring = revision
+            .problems
+            .iter()
+            .filter(|problem| problem.code == CERTIFICATE_EXPIRES);
+        let mut lines = problems::summarize(&errors, task, ui);
+        lines.extend(expiring.map(|problem| problems::format_problem(problem, ui)));
+        lines
     };
     for (index, line) in shown.iter().enumerate() {
         let gap = if index == 0 { "\n" } else { "" };
@@ -466,12 +464,10 @@ fn print_problems(
     if wide && !revision.added.is_empty() {
         ui.print_line(format_args!("\nadded: {}", describe_added(&revision.added)))?;
     }
-    let is_shown =
-        |problem: &Problem| [REVERTED, CERTIFICATE_EXPIRES].contains(&problem.code.as_str());
     let warnings = revision
         .problems
         .iter()
-        .filter(|p| !p.is_error() && !is_shown(p))
+        .filter(|p| !p.is_error() && ![REVERTED, CERTIFICATE_EXPIRES].contains(&p.code.as_str()))
         .count();
     if !wide && warnings > 0 {
         let text = format!(

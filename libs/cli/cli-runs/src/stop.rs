@@ -45,16 +45,18 @@ pub async fn run(options: &StopOptions, global: &GlobalOptions, ui: &mut Ui) -> 
             let id = task.id.to_string();
             let before = client.stop_run(&id).await?;
             // The task ends when its pods have been told to.
-            let read = async || match client.get_status(&id).await?.state.is_final() {
-                true => Ok(Some(
-                    client
-                        .get_progress(&id)
-                        .await?
-                        .ok_or_else(|| Failure::failed("the task was deleted"))?,
-                )),
-                false => Ok(None),
-            };
-            (before, await_end(read).await?)
+            let after = await_end(async || {
+                if !client.get_status(&id).await?.state.is_final() {
+                    return Ok(None);
+                }
+                let progress = client
+                    .get_progress(&id)
+                    .await?
+                    .ok_or_else(|| Failure::failed("the task was deleted"))?;
+                Ok(Some(progress))
+            })
+            .await?;
+            (before, after)
         }
     };
     let name = &after.name;

@@ -154,11 +154,6 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
     let client = client.clone().retry_for(RETRY_TIME);
     let accepted = what.accepted;
     let until = Instant::now() + what.timeout;
-    let is_outdated = |end: &RevisionStatus| {
-        what.resumed
-            .as_ref()
-            .is_some_and(|resumed| resumed.is_outdated(end, Instant::now()))
-    };
     let mut progress = Progress::new(accepted.revision, what.objects);
     let mut status = client.get_status(&accepted.id.to_string()).await?;
     loop {
@@ -169,11 +164,10 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
             what.can_undo && has_changed_objects(&client, &status).await,
             ui,
         )?;
-        let is_applying = |own: &RevisionStatus| {
-            own.revision == accepted.revision && own.state == State::ApplyingInCluster
-        };
         let has_canary = status.trial_step == Some(TrialStep::Canary)
-            && status.revisions.iter().any(is_applying);
+            && status.revisions.iter().any(|own| {
+                own.revision == accepted.revision && own.state == State::ApplyingInCluster
+            });
         if what.goal == WaitGoal::Canary && has_canary {
             let sentence = format!(
                 "the canary of task {} revision {} runs",
@@ -182,7 +176,12 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
             ui.print_result(&status, &status.name, sentence)?;
             return note_simulation(&client, &status, Ok(()), ui);
         }
-        if let Some(end) = find_end(&status, accepted.revision).filter(|end| !is_outdated(end)) {
+        if let Some(end) = find_end(&status, accepted.revision)
+            && what
+                .resumed
+                .as_ref()
+                .is_none_or(|resumed| !resumed.is_outdated(end, Instant::now()))
+        {
             let ended = print_end(&status, end, what, ui);
             return note_simulation(&client, &status, ended, ui);
         }
@@ -209,9 +208,10 @@ async fn include_revision(
 
 /// Returns false if a revision that is `DONE` only repeats the one before, so that a revert would undo more than it.
 pub async fn has_changed_objects(client: &Client, status: &TaskStatus) -> bool {
-    let Some(healthy) =
-        undo::find_last_healthy_revision(status).filter(|_| status.state == State::Done)
-    else {
+    if status.state != State::Done {
+        return true;
+    }
+    let Some(healthy) = undo::find_last_healthy_revision(status) else {
         return true;
     };
     let client = client.clone().retry_for(Duration::ZERO);
@@ -319,22 +319,25 @@ fn print_end(
     if !ui.print_json_or_yaml(status)? && ui.format == OutputFormat::Name {
         ui.print_line(&status.name)?;
     }
-    let is_news = |problem: &&Problem| {
-        problem.is_error()
-            || ![what.expected_warning, REVERTED, CLAIM_DELETED].contains(&problem.code.as_str())
-    };
-    let news: Vec<Problem> = end.problems.iter().filter(is_news).cloned().collect();
+    let news: Vec<Problem> = end
+        .problems
+        .iter()
+        .filter(|problem| {
+            problem.is_error()
+                || ![what.expected_warning, REVERTED, CLAIM_DELETED]
+                    .contains(&problem.code.as_str())
+        })
+        .cloned()
+        .collect();
     let name = &status.name;
     for line in problems::summarize(&news, name, ui) {
         report!("{line}");
     }
     let is_newest = end.revision == status.desired_revision;
-    for excerpt in status
-        .logs
-        .iter()
-        .filter(|_| is_newest && end.state == State::Failed)
-    {
-        report!("{}", problems::format_excerpt(excerpt, ui));
+    if is_newest && end.state == State::Failed {
+        for excerpt in &status.logs {
+            report!("{}", problems::format_excerpt(excerpt, ui));
+        }
     }
     match (end.state, end.superseded_by) {
         (State::Done, _) => Ok(()),
@@ -346,7 +349,11 @@ fn print_end(
         ))
         .hint(format_args!("follow it with `{{marea}} wait {name}`"))),
         (state, None) => {
-            let reverted = status.describe_automatic_revert().filter(|_| is_newest);
+            let reverted = if is_newest {
+                status.describe_automatic_revert()
+            } else {
+                None
+            };
             // Without objects there are no pods, and after a revert none of this revision.
             let has_logs = !status.objects.is_empty() && reverted.is_none();
             let logs = if has_logs {

@@ -180,13 +180,13 @@ fn parse_state(text: &str) -> Result<&'static str, String> {
         .into_iter()
         .map(task_model::State::as_str)
         .find(|name| *name == wanted);
-    let all = || {
-        task_model::State::TASK_STATES
+    found.ok_or_else(|| {
+        let all = task_model::State::TASK_STATES
             .map(task_model::State::as_str)
             .join(", ")
-            .to_lowercase()
-    };
-    found.ok_or_else(|| format!("no such state; expected one of {}", all()))
+            .to_lowercase();
+        format!("no such state; expected one of {all}")
+    })
 }
 
 /// Options of `delete`.

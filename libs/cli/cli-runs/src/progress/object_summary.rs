@@ -31,7 +31,10 @@ pub struct ObjectSummary {
 impl ObjectSummary {
     /// Returns the time until the next report, or `None` if nothing has changed since the last one.
     pub fn until_report(&self, now: Instant) -> Option<Duration> {
-        let reported_at = self.reported_at.filter(|_| self.changed)?;
+        if !self.changed {
+            return None;
+        }
+        let reported_at = self.reported_at?;
         Some((reported_at + INTERVAL).saturating_duration_since(now))
     }
 
@@ -76,15 +79,16 @@ impl ObjectSummary {
             .filter(|o| o.health == Health::Healthy)
             .count();
         let mut lines = Vec::new();
-        let (subject, text) = match state.is_deletion() {
-            true => (
+        let (subject, text) = if state.is_deletion() {
+            (
                 format_count(objects.len(), "object"),
                 format!("left: {}", count_kinds(objects)),
-            ),
-            false => (
+            )
+        } else {
+            (
                 format!("{healthy} of {}", format_count(objects.len(), "object")),
                 describe_health(objects),
-            ),
+            )
         };
         // Crashing pods change their reason again and again.
         if !ended && self.summary != (healthy, text.clone()) {
@@ -92,10 +96,9 @@ impl ObjectSummary {
         }
         self.summary = (healthy, text);
         // Objects that progress as expected are only counted above.
-        let has_reason = |o: &&ObjectStatus| {
+        let groups = group_unhealthy(fresh.into_iter().filter(|o| {
             o.health == Health::Degraded || !matches!(o.reason.as_str(), "" | "Running")
-        };
-        let groups = group_unhealthy(fresh.into_iter().filter(has_reason));
+        }));
         for (first, n) in groups.iter().take(MAX_GROUPS) {
             let more = if *n > 1 {
                 format!(" (and {} more)", n - 1)

@@ -237,12 +237,16 @@ impl DryRun<'_> {
                         "it is not known which results would be reused: {}",
                         failure.message()
                     ));
-                    let visit_all = |visit: PieceVisitor<'_>| {
-                        list.read_pieces(false)?
-                            .try_for_each(|listed| visit(listed?, false))
-                            .map(|()| None)
-                    };
-                    return print_preview(self.description, &self.commands, visit_all, ui);
+                    return print_preview(
+                        self.description,
+                        &self.commands,
+                        |visit: PieceVisitor<'_>| {
+                            list.read_pieces(false)?
+                                .try_for_each(|listed| visit(listed?, false))
+                                .map(|()| None)
+                        },
+                        ui,
+                    );
                 }
             };
         let upload = if history == History::default() {
@@ -277,18 +281,22 @@ impl DryRun<'_> {
             0,
         )
         .for_run(self.description, &self.commands);
-        let preview = |visit: PieceVisitor<'_>| {
-            let pieces = list
-                .read_pieces(self.commands.uses_index())?
-                .map(|listed| journal.add_records(listed?));
-            planner.decide_all(pieces, &files, |listed, decision| {
-                visit(listed, decision != Decision::Run)
-            })?;
-            Ok(Some(
-                [list.notes, planner.finish(self.commands.uses_index()).1].concat(),
-            ))
-        };
-        print_preview(self.description, &self.commands, preview, ui)
+        print_preview(
+            self.description,
+            &self.commands,
+            |visit: PieceVisitor<'_>| {
+                let pieces = list
+                    .read_pieces(self.commands.uses_index())?
+                    .map(|listed| journal.add_records(listed?));
+                planner.decide_all(pieces, &files, |listed, decision| {
+                    visit(listed, decision != Decision::Run)
+                })?;
+                Ok(Some(
+                    [list.notes, planner.finish(self.commands.uses_index()).1].concat(),
+                ))
+            },
+            ui,
+        )
     }
 }
 
@@ -347,8 +355,11 @@ fn create_run(
         warn_about_unsent_keys(options);
         // The value of a secret stays out of the computation.
         let read = |name: &str| {
-            read_variable(name, &options.run.set)
-                .filter(|_| !options.run.secret.iter().any(|secret| secret == name))
+            if options.run.secret.iter().any(|secret| secret == name) {
+                None
+            } else {
+                read_variable(name, &options.run.set)
+            }
         };
         let endpoint = read_first(&ENDPOINT_VARIABLES, read);
         let region = read_first(&REGION_VARIABLES, read);

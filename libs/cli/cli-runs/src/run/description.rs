@@ -82,12 +82,10 @@ fn check_values(options: &ComputationOptions) -> CommandResult {
             return Err(Failure::usage(message));
         }
     }
-    let function = run
-        .call
-        .as_ref()
-        .and_then(Parsed::value)
-        .filter(|_| options.image.is_none());
-    if let Some(function) = function.filter(|function| !Path::new(&function.file).is_file()) {
+    if options.image.is_none()
+        && let Some(function) = run.call.as_ref().and_then(Parsed::value)
+        && !Path::new(&function.file).is_file()
+    {
         return Err(Failure::usage(format!(
             "--call: there is no file `{}`",
             RawText::from(&*function.file)

@@ -31,7 +31,9 @@ pub fn print_preview(
     };
     let notes = preview(&mut |listed, is_reused| {
         total += 1;
-        reused += u32::from(is_reused);
+        if is_reused {
+            reused += 1;
+        }
         // Reused pieces keep their earlier batches.
         let is_skipped = is_reused && run.batch_size() > 1;
         if is_skipped {

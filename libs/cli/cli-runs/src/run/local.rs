@@ -87,7 +87,11 @@ pub async fn run(
             .clone()
             .or(given.rows.clone())
             .or(given.chunks.clone()),
-        save: given.saving.save.clone().filter(|_| saved.is_none()),
+        save: if saved.is_none() {
+            given.saving.save.clone()
+        } else {
+            None
+        },
     };
     let run = LocalRun::new(
         description.clone(),
@@ -188,11 +192,10 @@ async fn list_pieces(
         Source::Earlier(name) => {
             let hint = "a step on this computer follows a run of this folder, which `{marea} list --local` shows; to follow \
                         a run on a cluster, add --image";
-            let missing = |_| {
+            let earlier = find_local_run(name).map_err(|_| {
                 Failure::usage(format!("--from: there is no run `{name}` in this folder"))
                     .hint(hint)
-            };
-            let earlier = find_local_run(name).map_err(missing)?;
+            })?;
             check_earlier_run(name, &earlier.read_status()?)?;
             if !run.options.keep_results {
                 refuse_outdated(
@@ -261,10 +264,9 @@ fn find_uv() -> Option<PathBuf> {
 }
 
 async fn install_packages(run: Arc<LocalRun>) -> CommandResult {
-    let announce = || report!("installing the packages");
     match wait_for(move || {
         Ok((
-            run.install_packages(announce)?,
+            run.install_packages(|| report!("installing the packages"))?,
             run.stopped().and_then(find_signal),
         ))
     })

@@ -44,15 +44,14 @@ pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Fail
         .into_iter()
         .filter_map(|(option, text, all)| Some((option, text.as_ref()?, all)))
     {
-        let refuse = || {
-            Failure::usage(format!(
-                "{option}: `{text}` is no amount above 0; expected for example 2, 500m or 4Gi"
-            ))
-        };
         let needed = Quantity::parse(text)
             .map(|amount| amount.to_f64())
             .filter(|amount| *amount > 0.0)
-            .ok_or_else(refuse)?;
+            .ok_or_else(|| {
+                Failure::usage(format!(
+                    "{option}: `{text}` is no amount above 0; expected for example 2, 500m or 4Gi"
+                ))
+            })?;
         match available.map(|available| (available / needed) as u32) {
             Some(0) => warn(format!(
                 "{option} {text} is more than this computer has free"
@@ -117,13 +116,12 @@ fn list_gpus(options: &ComputationOptions) -> Vec<String> {
         .map(|(_, value)| value.clone());
     if let Some(list) = set.or_else(|| env::var(GPU_VARIABLE).ok()) {
         // CUDA ignores everything from an invalid entry such as -1 on.
-        let is_gpu = |name: &&str| {
-            name.parse::<u32>().is_ok() || name.starts_with("GPU-") || name.starts_with("MIG-")
-        };
         return list
             .split(',')
             .map(str::trim)
-            .take_while(is_gpu)
+            .take_while(|name| {
+                name.parse::<u32>().is_ok() || name.starts_with("GPU-") || name.starts_with("MIG-")
+            })
             .map(str::to_owned)
             .collect();
     }

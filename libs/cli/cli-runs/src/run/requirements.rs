@@ -40,16 +40,18 @@ pub fn find_requirements(
         .map(|template| search.find_started(template))
         .unwrap_or_default();
     let requirements = read_requirements(&started, options)?;
-    if let Some(python) = started
-        .first()
-        .filter(|_| requirements.is_some())
-        .and_then(|program| find_fixed_python(program))
+    if requirements.is_some()
+        && let Some(python) = started
+            .first()
+            .and_then(|program| find_fixed_python(program))
     {
         super::warn(format!(
             "the command starts {python}, which lacks the packages; write `python3`, or `#!/usr/bin/env python3`"
         ));
     }
-    if let Some(file) = find_project_settings().filter(|_| requirements.is_some()) {
+    if requirements.is_some()
+        && let Some(file) = find_project_settings()
+    {
         super::warn(format!(
             "the settings for uv in {file} do not apply to the packages of a run; name versions and indexes in its list of packages"
         ));
@@ -59,29 +61,30 @@ pub fn find_requirements(
 
 /// Returns the file in the working folder that uv would follow, if it were started by hand.
 fn find_project_settings() -> Option<&'static str> {
-    let has_settings = |file: &&str| match std::fs::read_to_string(file)
+    if std::env::var_os("UV_CONFIG_FILE").is_some() {
+        return None;
+    }
+    ["uv.toml", "pyproject.toml"]
+        .into_iter()
+        .find(|file| has_uv_settings(file))
+}
+
+fn has_uv_settings(file: &str) -> bool {
+    match std::fs::read_to_string(file)
         .ok()
         .and_then(|text| text.parse::<toml::Table>().ok())
     {
-        Some(table) if *file == "uv.toml" => !table.is_empty(),
+        Some(table) if file == "uv.toml" => !table.is_empty(),
         table => table.is_some_and(|table| {
             table
                 .get("tool")
                 .is_some_and(|tool| tool.get("uv").is_some())
         }),
-    };
-    ["uv.toml", "pyproject.toml"]
-        .into_iter()
-        .find(has_settings)
-        .filter(|_| std::env::var_os("UV_CONFIG_FILE").is_none())
+    }
 }
 
 /// Returns the interpreter of a program if that is a Python which does not come from `PATH`.
 fn find_fixed_python(program: &Path) -> Option<String> {
-    let is_python = |path: &&str| {
-        path.rsplit_once('/')
-            .is_some_and(|(_, name)| name.starts_with("python"))
-    };
     let source = read_beginning(program).unwrap_or_default();
     let line = source
         .strip_prefix(b"#!")
@@ -91,7 +94,10 @@ fn find_fixed_python(program: &Path) -> Option<String> {
         .to_str()
         .into_iter()
         .chain(interpreter)
-        .find(is_python)
+        .find(|path| {
+            path.rsplit_once('/')
+                .is_some_and(|(_, name)| name.starts_with("python"))
+        })
         .map(escape_controls)
 }
 
@@ -202,10 +208,12 @@ fn add_file(path: &Path, depth: usize, all: &mut String) -> Result<(), String> {
 }
 
 fn find_argument<'l>(line: &'l str, names: [&str; 2]) -> Option<&'l str> {
+    if line.starts_with("--require-hashes") {
+        return None;
+    }
     names
         .into_iter()
         .find_map(|name| Some(line.strip_prefix(name)?.trim_start_matches([' ', '='])))
-        .filter(|_| !line.starts_with("--require-hashes"))
 }
 
 /// Refuses lines that depend on other files, whose changes would go unnoticed.

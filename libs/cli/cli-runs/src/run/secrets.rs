@@ -14,63 +14,64 @@ use crate::options::ComputationOptions;
 const MIN_SEARCHED_BYTES: usize = 12;
 
 pub fn read_secrets(options: &ComputationOptions) -> Result<SecretValues, Failure> {
-    let read = |name: &String| {
-        if find_variable_problem(name, "").is_some() {
-            // The text may be a value, so it is not repeated.
-            let hint = "set the variable in your shell, and name it: export API_KEY=…; {marea} run … --secret API_KEY";
-            return Err(Failure::usage(
-                "--secret: expected only the name of a variable, without a value",
-            )
-            .hint(hint));
-        }
-        if options.run.set.iter().any(|(other, _)| other == name) {
-            return Err(Failure::usage(format!(
-                "--secret: {name} is also after --set"
-            )));
-        }
-        let value = match env::var(name) {
-            Ok(value) if !value.is_empty() => value,
-            Err(VarError::NotUnicode(_)) => {
-                return Err(Failure::usage(format!("--secret: {name} is not UTF-8")));
-            }
-            // A value without special signs passes for a name, as after `--secret $KEY`.
-            _ if env::vars_os().any(|(_, value)| value == name.as_str()) => {
-                return Err(Failure::usage(
-                    "--secret: expected the name of a variable, not its value",
-                )
-                .hint("leave out the `$`"));
-            }
-            _ => {
-                let failure = Failure::usage(format!(
-                    "--secret: {name} is empty, or not in your environment"
-                ));
-                return Err(failure.hint(format_args!("set it with `export {name}=…`")));
-            }
-        };
-        if value.len() >= MIN_SEARCHED_BYTES
-            && env::args_os().any(|word| word.to_string_lossy().contains(&value))
-        {
-            return Err(Failure::usage(format!(
-                "the command line contains the value of {name}, so it would be stored"
-            ))
-            .hint(format_args!(
-                "let the program read the variable, or write ${name} in single quotes after --shell"
-            )));
-        }
-        if value.trim().len() < MIN_MASKED_BYTES {
-            warn(format!(
-                "--secret: {name} has fewer than {MIN_MASKED_BYTES} bytes, so logs do not mask it"
-            ));
-        }
-        Ok((name.clone(), value))
-    };
     options
         .run
         .secret
         .iter()
-        .map(read)
+        .map(|name| read_secret(name, options))
         .collect::<Result<_, _>>()
         .map(SecretValues)
+}
+
+fn read_secret(name: &str, options: &ComputationOptions) -> Result<(String, String), Failure> {
+    if find_variable_problem(name, "").is_some() {
+        // The text may be a value, so it is not repeated.
+        let hint = "set the variable in your shell, and name it: export API_KEY=…; {marea} run … --secret API_KEY";
+        return Err(Failure::usage(
+            "--secret: expected only the name of a variable, without a value",
+        )
+        .hint(hint));
+    }
+    if options.run.set.iter().any(|(other, _)| other == name) {
+        return Err(Failure::usage(format!(
+            "--secret: {name} is also after --set"
+        )));
+    }
+    let value = match env::var(name) {
+        Ok(value) if !value.is_empty() => value,
+        Err(VarError::NotUnicode(_)) => {
+            return Err(Failure::usage(format!("--secret: {name} is not UTF-8")));
+        }
+        // A value without special signs passes for a name, as after `--secret $KEY`.
+        _ if env::vars_os().any(|(_, value)| value == name) => {
+            return Err(
+                Failure::usage("--secret: expected the name of a variable, not its value")
+                    .hint("leave out the `$`"),
+            );
+        }
+        _ => {
+            let failure = Failure::usage(format!(
+                "--secret: {name} is empty, or not in your environment"
+            ));
+            return Err(failure.hint(format_args!("set it with `export {name}=…`")));
+        }
+    };
+    if value.len() >= MIN_SEARCHED_BYTES
+        && env::args_os().any(|word| word.to_string_lossy().contains(&value))
+    {
+        return Err(Failure::usage(format!(
+            "the command line contains the value of {name}, so it would be stored"
+        ))
+        .hint(format_args!(
+            "let the program read the variable, or write ${name} in single quotes after --shell"
+        )));
+    }
+    if value.trim().len() < MIN_MASKED_BYTES {
+        warn(format!(
+            "--secret: {name} has fewer than {MIN_MASKED_BYTES} bytes, so logs do not mask it"
+        ));
+    }
+    Ok((name.to_owned(), value))
 }
 
 pub fn warn_about_open_secrets(options: &ComputationOptions) {
@@ -94,17 +95,16 @@ pub fn warn_about_open_secrets(options: &ComputationOptions) {
 
 /// Warns if the user has a key for buckets that the pods will lack.
 pub fn warn_about_unsent_keys(options: &ComputationOptions) {
-    let is_sent = |name: &str| {
-        options
-            .run
-            .secret
-            .iter()
-            .chain(options.run.set.iter().map(|(own, _)| own))
-            .any(|own| own == name)
-    };
+    let sent: Vec<&str> = options
+        .run
+        .secret
+        .iter()
+        .chain(options.run.set.iter().map(|(name, _)| name))
+        .map(String::as_str)
+        .collect();
     let unsent = KEY_VARIABLES
         .into_iter()
-        .filter(|name| env::var_os(name).is_some() && !is_sent(name));
+        .filter(|name| env::var_os(name).is_some() && !sent.contains(name));
     let flags: String = unsent.map(|name| format!(" --secret {name}")).collect();
     if !flags.is_empty() {
         warn(format!(

@@ -108,21 +108,16 @@ impl<'o> OpenSource<'o> {
                 let marked = Encoding::for_bom(reader.fill_buf().on_path("read", path)?)
                     .map(|(encoding, _)| encoding);
                 // Otherwise the bytes stay as they are, because they may be names of files.
-                match marked
+                let list = if marked
                     .or(encoding)
                     .is_some_and(|encoding| encoding != UTF_8)
                 {
-                    true => (
-                        list_lines(
-                            reopen(&decode_text(path, reader, encoding)?)?,
-                            *separator,
-                            &name,
-                            limit,
-                        )?,
-                        name,
-                    ),
-                    false => (list_lines(reader, *separator, &name, limit)?, name),
-                }
+                    let decoded = decode_text(path, reader, encoding)?;
+                    list_lines(reopen(&decoded)?, *separator, &name, limit)?
+                } else {
+                    list_lines(reader, *separator, &name, limit)?
+                };
+                (list, name)
             }
         };
         refuse_empty(list, &name).map(Some)
@@ -133,16 +128,15 @@ impl<'o> OpenSource<'o> {
 pub fn read_lines_meanwhile(separator: Separator) -> mpsc::Receiver<pieces::Result<Piece>> {
     let (sender, lines) = mpsc::sync_channel(LINES_AHEAD);
     std::thread::spawn(move || {
-        let send = |piece| {
-            sender
-                .send(Ok(piece))
-                .map_err(|_| pieces::Error::invalid("the run has ended", ""))
-        };
         if let Err(error) = visit_lines(
             io::stdin().lock(),
             separator,
             &name_input(Path::new("-")),
-            send,
+            |piece| {
+                sender
+                    .send(Ok(piece))
+                    .map_err(|_| pieces::Error::invalid("the run has ended", ""))
+            },
         ) {
             // Without a receiver, the run has ended for another reason.
             let _ = sender.send(Err(error));
@@ -279,21 +273,23 @@ pub fn find_files(
         .hint("save them in a folder of their own"));
     }
     let is_skipped = |folder: &Path| {
-        let is_saved = || {
-            runs.as_ref()
-                .is_some_and(|runs| runs.holds_outputs(options.name.as_str(), folder))
-        };
+        let is_saved = save.as_deref() == Some(folder)
+            || runs
+                .as_ref()
+                .is_some_and(|runs| runs.holds_outputs(options.name.as_str(), folder));
         // The user wants the files of a folder that is named, and `--save .` leaves nothing else.
         let is_wanted =
-            || here.starts_with(folder) || named.iter().any(|named| named.starts_with(folder));
-        (save.as_deref() == Some(folder) || is_saved()) && !is_wanted()
+            here.starts_with(folder) || named.iter().any(|named| named.starts_with(folder));
+        is_saved && !is_wanted
     };
     let own = find_own_outputs(options);
     let is_local_list = option == "--each" && options.image.is_none();
-    let folder = runs
-        .as_ref()
-        .filter(|_| is_local_list)
-        .map(|runs| runs.locate(&here, options.name.as_str()));
+    let folder = if is_local_list {
+        runs.as_ref()
+            .map(|runs| runs.locate(&here, options.name.as_str()))
+    } else {
+        None
+    };
     // A run that cannot be read has no earlier pieces, and its start reports why.
     let earlier = folder.filter(|folder| !folder.list_neighbors(&[&here]).is_empty());
     let removed = earlier.and_then(|folder| {

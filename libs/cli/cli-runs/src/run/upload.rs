@@ -204,12 +204,10 @@ impl LocalFiles {
             let entry = entry
                 .map_err(std::io::Error::from)
                 .on_path("read", folder)?;
-            let Some(path) = entry
-                .path()
-                .strip_prefix(folder)
-                .ok()
-                .filter(|_| entry.file_type().is_file())
-            else {
+            if !entry.file_type().is_file() {
+                continue;
+            }
+            let Ok(path) = entry.path().strip_prefix(folder) else {
                 continue;
             };
             let role = if path.starts_with("items") {
@@ -228,12 +226,6 @@ impl LocalFiles {
 
     /// Adds the Python packages.
     pub fn add_requirements(&mut self, text: &str) -> Result<(), Failure> {
-        let has_login = |word: &str| {
-            word.split_once("://").is_some_and(|(_, rest)| {
-                let host = rest.split('/').next().unwrap_or_default();
-                host.contains('@') && host.contains(':') && !host.contains("${")
-            })
-        };
         if text.split_whitespace().any(has_login) {
             warn("the requirements contain a login, which is stored in plain text; write ${NAME} there, and add --secret NAME".to_owned());
         }
@@ -357,12 +349,10 @@ impl LocalFiles {
         mut named: Vec<NamedFile>,
         role: Option<FileRole>,
     ) -> Result<(), Failure> {
-        let is_needed_by_all =
-            |own: FileRole| matches!(own, FileRole::Input | FileRole::Source) || Some(own) == role;
-        let sent = self
-            .files
-            .iter()
-            .filter(|file| is_needed_by_all(file.sent.role));
+        let sent = self.files.iter().filter(|file| {
+            matches!(file.sent.role, FileRole::Input | FileRole::Source)
+                || Some(file.sent.role) == role
+        });
         let mut sent: HashSet<PathBuf> = sent
             .map(|file| file.sent.path.as_path().to_owned())
             .collect();
@@ -462,6 +452,14 @@ impl LocalFiles {
             self.groups.join(", ")
         }
     }
+}
+
+/// Returns whether `word` is a URL with a login that is written out.
+fn has_login(word: &str) -> bool {
+    word.split_once("://").is_some_and(|(_, rest)| {
+        let host = rest.split('/').next().unwrap_or_default();
+        host.contains('@') && host.contains(':') && !host.contains("${")
+    })
 }
 
 /// Returns what the commands of the pieces name and load.

@@ -20,29 +20,21 @@ pub(super) struct FileWarnings {
 impl FileWarnings {
     /// Returns the warnings that a status adds.
     pub fn list_new(&mut self, status: &RunStatus) -> Vec<String> {
-        let strays = status
-            .describe_stray_files()
-            .filter(|_| !std::mem::replace(&mut self.has_named_strays, true));
-        let is_here = |path: &&RawText| {
-            let is_relative = path
-                .as_path()
-                .components()
-                .all(|part| matches!(part, Component::Normal(_) | Component::ParentDir));
-            is_relative && path.as_path().file_name().is_some() && path.as_path().exists()
+        let strays = if self.has_named_strays {
+            None
+        } else {
+            status.describe_stray_files()
         };
+        if strays.is_some() {
+            self.has_named_strays = true;
+        }
         let sought = status
             .sought_files
             .iter()
             .skip(self.examined)
-            .filter(is_here)
+            .filter(|path| exists_here(path))
             .take(MAX_MISSED_FILES - self.missed);
-        let describe = |path: &RawText| {
-            format!(
-                "warning: a piece has looked for {path}, which exists here but was not sent, so its result may differ; add --input {}",
-                path.quote()
-            )
-        };
-        let missed: Vec<String> = sought.map(describe).collect();
+        let missed: Vec<String> = sought.map(describe_missed_file).collect();
         self.examined = self.examined.max(status.sought_files.len());
         self.missed += missed.len();
         strays
@@ -51,4 +43,20 @@ impl FileWarnings {
             .map(|text| escape_controls(&text))
             .collect()
     }
+}
+
+/// Returns whether `path` is relative, and exists on this computer.
+fn exists_here(path: &RawText) -> bool {
+    let is_relative = path
+        .as_path()
+        .components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::ParentDir));
+    is_relative && path.as_path().file_name().is_some() && path.as_path().exists()
+}
+
+fn describe_missed_file(path: &RawText) -> String {
+    format!(
+        "warning: a piece has looked for {path}, which exists here but was not sent, so its result may differ; add --input {}",
+        path.quote()
+    )
 }

@@ -87,17 +87,23 @@ async fn await_end(
             Ok((task, status)) => {
                 is_silent = false;
                 status.iter().for_each(|status| progress.show(status));
+                let is_newest = task.desired_revision == revision;
                 // Only `marea run` is in the folder from which the files were sent.
-                let own = status
-                    .iter()
-                    .filter(|_| ends_with_run && task.desired_revision == revision);
-                own.flat_map(|status| warnings.list_new(status))
-                    .for_each(|text| progress.line.print(&text));
-                let ended = status
-                    .as_ref()
-                    .filter(|_| task.desired_revision == revision)
-                    .map_or(0, |status| status.ended_in_order);
-                if let Some(ui) = stream.as_deref_mut().filter(|_| ended > printed) {
+                if ends_with_run
+                    && is_newest
+                    && let Some(status) = &status
+                {
+                    for text in warnings.list_new(status) {
+                        progress.line.print(&text);
+                    }
+                }
+                let ended = match &status {
+                    Some(status) if is_newest => status.ended_in_order,
+                    _ => 0,
+                };
+                if ended > printed
+                    && let Some(ui) = stream.as_deref_mut()
+                {
                     match fetch_outputs(client, id, printed..ended).await {
                         Ok(mut outputs) => {
                             print_outputs(&mut outputs, ui).map(|()| printed = ended)?
@@ -111,7 +117,7 @@ async fn await_end(
                     return conclude(&task, end, status);
                 }
                 let is_printed = stream.is_none() || printed == ended;
-                let is_current = ends_with_run && is_printed && task.desired_revision == revision;
+                let is_current = ends_with_run && is_printed && is_newest;
                 if let Some(status) =
                     status.filter(|status| is_current && status.phase == Phase::Done)
                 {

@@ -36,11 +36,11 @@ pub fn open_local_runs() -> Result<LocalRuns, Failure> {
         .filter(|path| path.is_absolute());
     let state = own
         .or_else(|| Some(env::home_dir()?.join(".local/state")).filter(|path| path.is_absolute()));
-    let missing = || {
+    let state = state.ok_or_else(|| {
         Failure::usage("there is no folder for the state of runs")
             .hint("set HOME or XDG_STATE_HOME")
-    };
-    Ok(LocalRuns::new(state.ok_or_else(missing)?.join("marea")))
+    })?;
+    Ok(LocalRuns::new(state.join("marea")))
 }
 
 fn read_working_folder() -> Result<PathBuf, Failure> {
@@ -49,17 +49,12 @@ fn read_working_folder() -> Result<PathBuf, Failure> {
 
 /// Finds a run of this working folder, which may have been moved.
 pub fn find_local_run(name: &str) -> Result<RunFolder, Failure> {
-    let locate = || {
+    let found = if name.parse::<RunName>().is_ok() {
         let runs = open_local_runs()?;
         let here = read_working_folder()?;
-        Ok::<_, Failure>(
-            Some(runs.locate(&here, name))
-                .filter(RunFolder::exists)
-                .or_else(|| runs.find_moved(&here, name)),
-        )
-    };
-    let found = if name.parse::<RunName>().is_ok() {
-        locate()?
+        Some(runs.locate(&here, name))
+            .filter(RunFolder::exists)
+            .or_else(|| runs.find_moved(&here, name))
     } else {
         None
     };

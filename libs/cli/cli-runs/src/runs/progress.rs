@@ -76,9 +76,11 @@ impl StatusLine {
         // A line that fills the terminal would wrap, and could not be replaced.
         let room = usize::from(columns).saturating_sub(1);
         let width = BAR_COLUMNS.min(room.saturating_sub(text.width() + 1));
-        let filled = (u128::from(done.min(total)) * width as u128)
-            .checked_div(total.into())
-            .filter(|_| width >= 5);
+        let filled = if width >= 5 {
+            (u128::from(done.min(total)) * width as u128).checked_div(total.into())
+        } else {
+            None
+        };
         let bar = filled.map(|filled| {
             format!(
                 "{}{} ",
@@ -221,7 +223,10 @@ impl RunProgress {
 
     /// Says why pieces fail while others still run. A short run says so only in its summary.
     fn print_new_causes(&mut self, failures: &[FailedPiece]) {
-        for failed in failures.iter().filter(|_| self.began.elapsed() > SHORT_RUN) {
+        if self.began.elapsed() <= SHORT_RUN {
+            return;
+        }
+        for failed in failures {
             if self.causes.len() < MAX_EARLY_CAUSES
                 && !self.causes.iter().any(|known| known.is_like(failed))
             {

@@ -46,8 +46,12 @@ pub(super) fn has_saved(name: &str, folder: &Path) -> bool {
 
 /// Names the files of earlier results that the folder still has, or had until now.
 fn report_outdated(outdated: &[RawText], place: &Path, is_complete: bool, is_pruned: bool) {
-    let show = |path: &RawText| RawText::from(&*place.join(path.as_path())).to_string();
-    let names = Vec::from_iter(outdated.iter().take(MAX_NAMED_FILES).map(show)).join(", ");
+    let names = outdated
+        .iter()
+        .take(MAX_NAMED_FILES)
+        .map(|path| RawText::from(&*place.join(path.as_path())).to_string())
+        .collect::<Vec<_>>()
+        .join(", ");
     let names = if outdated.len() > MAX_NAMED_FILES {
         names + ", …"
     } else {

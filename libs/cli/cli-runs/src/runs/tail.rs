@@ -71,16 +71,15 @@ impl Run {
         } else {
             format!("#{}", tail.index)
         };
-        match io::stdout().is_terminal() {
-            true => {
-                self.print_changes(
-                    &piece,
-                    tail,
-                    &mut TerminalText::new(ui.writer(), usize::MAX),
-                )
-                .await
-            }
-            false => self.print_changes(&piece, tail, ui.writer()).await,
+        if io::stdout().is_terminal() {
+            self.print_changes(
+                &piece,
+                tail,
+                &mut TerminalText::new(ui.writer(), usize::MAX),
+            )
+            .await
+        } else {
+            self.print_changes(&piece, tail, ui.writer()).await
         }
     }
 

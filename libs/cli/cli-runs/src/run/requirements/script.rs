@@ -136,20 +136,18 @@ fn translate_setting(name: &str, value: &Value) -> Option<Vec<String>> {
             .collect::<Option<_>>()?,
         _ => vec![read_line(value)?],
     };
-    let is_usable = |value: &String| {
-        prefix.starts_with(UV_OPTION_PREFIX)
-            || check_line(&format!(
-                "{}{value}",
-                if prefix.starts_with('#') { "" } else { &prefix }
-            ))
-            .is_ok()
-    };
-    values.iter().all(is_usable).then(|| {
+    if !prefix.starts_with(UV_OPTION_PREFIX) {
+        let checked_prefix = if prefix.starts_with('#') { "" } else { &prefix };
+        for value in &values {
+            check_line(&format!("{checked_prefix}{value}")).ok()?;
+        }
+    }
+    Some(
         values
             .iter()
             .map(|value| format!("{prefix}{value}"))
-            .collect()
-    })
+            .collect(),
+    )
 }
 
 /// Returns the versions in the lock file of a script as constraints; none without such a file.

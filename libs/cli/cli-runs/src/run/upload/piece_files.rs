@@ -44,11 +44,14 @@ impl PieceFileSearch {
         here: &Path,
         is_sent: &dyn Fn(&Path) -> bool,
     ) {
-        let expand = |path| match path {
-            PiecePath::Plain(path) => vec![path],
-            PiecePath::Pattern(pattern) => list_matches(&pattern),
-        };
-        for path in finder.list_paths(listed).into_iter().flat_map(expand) {
+        let paths = finder
+            .list_paths(listed)
+            .into_iter()
+            .flat_map(|path| match path {
+                PiecePath::Plain(path) => vec![path],
+                PiecePath::Pattern(pattern) => list_matches(&pattern),
+            });
+        for path in paths {
             if path.file_name().is_none() || self.files.contains(&path) || is_sent(&path) {
                 continue;
             }

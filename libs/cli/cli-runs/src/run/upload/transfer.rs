@@ -72,12 +72,12 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
         );
     }
     let mut line = StatusLine::new();
-    let is_too_long = || serde_json::to_vec(&upload).is_ok_and(|list| list.len() > MAX_BODY_BYTES);
-    let too_long = || {
-        is_too_long()
+    let fault = upload.find_fault().or_else(|| {
+        let is_too_long = serde_json::to_vec(&upload).is_ok_and(|list| list.len() > MAX_BODY_BYTES);
+        is_too_long
             .then(|| "the list of their names exceeds 8 MiB; pack them into archives".to_owned())
-    };
-    if let Some(fault) = upload.find_fault().or_else(too_long) {
+    });
+    if let Some(fault) = fault {
         return Err(Failure::usage(format!("the files cannot be sent: {fault}")));
     }
     let state = client.announce_upload(&upload).await?;

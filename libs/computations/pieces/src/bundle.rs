@@ -221,15 +221,14 @@ impl BundleWriter {
                 let mode = entry
                     .metadata()
                     .map_or(0o755, |about| about.permissions().mode() & PERMISSION_BITS);
-                let is_empty = || {
-                    entry
+                if Some(mode) != usual_mode
+                    || entry
                         .path()
                         .read_dir()
                         .is_ok_and(|mut entries| entries.next().is_none())
-                };
-                folders.extend(
-                    (Some(mode) != usual_mode || is_empty()).then_some(OutputFolder { path, mode }),
-                );
+                {
+                    folders.push(OutputFolder { path, mode });
+                }
                 continue;
             }
             if !entry.file_type().is_file() || path.0.is_empty() {

@@ -85,17 +85,19 @@ impl std::str::FromStr for PythonFunction {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let is_name =
-            |name: &str| !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_');
-        let parts = text
-            .rsplit_once(':')
-            .filter(|(file, name)| !file.is_empty() && !file.contains('\0') && is_name(name));
+        let parts = text.rsplit_once(':').filter(|(file, name)| {
+            !file.is_empty() && !file.contains('\0') && is_function_name(name)
+        });
         let (file, name) = parts.ok_or("expected FILE.py:FUNCTION, such as embed.py:embed")?;
         Ok(Self {
             file: file.to_owned(),
             name: name.to_owned(),
         })
     }
+}
+
+fn is_function_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_')
 }
 
 impl std::fmt::Display for PythonFunction {
@@ -463,14 +465,15 @@ impl RunDescription {
 
 /// Fails if a column has the name of a field that Marea adds to the line of a persistent command.
 fn refuse_own_fields(kind: &PieceKind) -> Result<()> {
-    let is_taken = |name: &&str| {
+    let taken = kind.list_columns().into_iter().find(|name| {
         (kind.has_value() && *name == "value")
             || (kind.has_standard_input() && ["folder", "input"].contains(name))
+    });
+    let Some(name) = taken else {
+        return Ok(());
     };
-    kind.list_columns().into_iter().find(is_taken).map_or(Ok(()), |name| {
-        Err(Error::invalid(
-            format!("with --persistent, Marea's own field `{name}` would hide the column of that name"),
-            "rename the column",
-        ))
-    })
+    Err(Error::invalid(
+        format!("with --persistent, Marea's own field `{name}` would hide the column of that name"),
+        "rename the column",
+    ))
 }

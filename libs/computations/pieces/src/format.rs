@@ -67,11 +67,12 @@ pub fn format_cost(amount: f64, currency: &str) -> String {
 pub fn format_reserved_hours(hours: Reserved) -> String {
     let cpu = format_decimal(hours.cpu);
     let gib = format_decimal(hours.gib);
-    match hours.gpu > 0.0 {
-        true => format!(
+    if hours.gpu > 0.0 {
+        format!(
             "{cpu} CPU hours, {gib} GiB hours and {} GPU hours",
             format_decimal(hours.gpu)
-        ),
-        false => format!("{cpu} CPU hours and {gib} GiB hours"),
+        )
+    } else {
+        format!("{cpu} CPU hours and {gib} GiB hours")
     }
 }

@@ -132,17 +132,16 @@ impl PieceInput {
         output: &mut dyn Write,
     ) -> Result<()> {
         let Self::Chunk(chunk) = self else {
-            let copy_output = |record| {
-                copy(
-                    open_whole(data, joiner.select(record))?,
-                    output,
-                    &mut |_| {},
-                )
-            };
             return self
                 .list_records()
                 .iter()
-                .try_for_each(copy_output)
+                .try_for_each(|record| {
+                    copy(
+                        open_whole(data, joiner.select(record))?,
+                        output,
+                        &mut |_| {},
+                    )
+                })
                 .during(READ_INPUT);
         };
         let mut hash = Xxh3Default::new();

@@ -5,7 +5,7 @@ mod path_pattern;
 mod tests;
 
 use std::{
-    fs, io,
+    fs,
     path::{Path, PathBuf},
 };
 
@@ -37,15 +37,15 @@ pub fn visit_matches(
     is_skipped: &dyn Fn(&Path) -> bool,
     visit: &mut dyn FnMut(PatternMatch) -> Result<()>,
 ) -> Result<()> {
-    let too_many = || {
+    let words = expand_braces(pattern, MAX_WORDS).ok_or_else(|| {
         let pattern = RawText(pattern.to_vec());
         let limit = format_number(MAX_WORDS as u64);
         Error::invalid(
             format!("the braces of `{pattern}` stand for more than {limit} names"),
             "",
         )
-    };
-    for word in expand_braces(pattern, MAX_WORDS).ok_or_else(too_many)? {
+    })?;
+    for word in words {
         let parts: Vec<&[u8]> = word
             .split(|byte| *byte == b'/')
             .filter(|part| !part.is_empty())
@@ -172,12 +172,15 @@ impl Search<'_> {
         if !readable.is_dir() || (folder.file_name().is_some() && (self.is_skipped)(folder)) {
             return Ok(vec![]);
         }
-        let read = |entry: io::Result<fs::DirEntry>| {
-            let entry = entry?;
-            Ok((folder.join(entry.file_name()), entry.file_type()?))
-        };
         fs::read_dir(&readable)
-            .and_then(|entries| entries.map(read).collect())
+            .and_then(|entries| {
+                entries
+                    .map(|entry| {
+                        let entry = entry?;
+                        Ok((folder.join(entry.file_name()), entry.file_type()?))
+                    })
+                    .collect()
+            })
             .on_path("read", folder)
     }
 }
@@ -212,13 +215,14 @@ fn remove_escapes(text: &[u8]) -> Vec<u8> {
 
 /// Returns the characters of a name. Each byte that is not UTF-8 becomes one of a private range.
 fn decode(text: &[u8]) -> Vec<char> {
-    let private = |byte: &u8| char::from_u32(0x10_ff00 + u32::from(*byte)).unwrap_or_default();
     text.utf8_chunks()
         .flat_map(|chunk| {
-            chunk
-                .valid()
-                .chars()
-                .chain(chunk.invalid().iter().map(private))
+            chunk.valid().chars().chain(
+                chunk
+                    .invalid()
+                    .iter()
+                    .map(|byte| char::from_u32(0x10_ff00 + u32::from(*byte)).unwrap_or_default()),
+            )
         })
         .collect()
 }
@@ -316,9 +320,12 @@ pub fn expand_braces(text: &[u8], limit: usize) -> Option<Vec<Vec<u8>>> {
         match openings.find_map(|(open, _)| Some((open, read_alternatives(&text[open..], limit)?)))
         {
             Some((open, (alternatives, length))) => {
-                let insert =
-                    |middle: &Vec<u8>| [&text[..open], middle, &text[open + length..]].concat();
-                pending.extend(alternatives.iter().rev().map(insert));
+                pending.extend(
+                    alternatives
+                        .iter()
+                        .rev()
+                        .map(|middle| [&text[..open], middle, &text[open + length..]].concat()),
+                );
             }
             None => words.push(text.clone()),
         }
@@ -335,7 +342,11 @@ fn read_alternatives(text: &[u8], limit: usize) -> Option<(Vec<Vec<u8>>, usize)>
     let mut begin = 1;
     let mut depth = 0;
     for (at, byte) in list_unescaped(text) {
-        depth += i32::from(byte == b'{') - i32::from(byte == b'}');
+        match byte {
+            b'{' => depth += 1,
+            b'}' => depth -= 1,
+            _ => {}
+        }
         if depth == 0 && alternatives.is_empty() {
             return Some((
                 list_sequence(std::str::from_utf8(&text[1..at]).ok()?, limit)?,

@@ -145,10 +145,12 @@ pub fn write_output_range(
 }
 
 fn find_last_heading(data: &dyn RunData, pieces: std::ops::Range<u32>) -> Result<Option<Record>> {
-    let has_heading = |record: &Record| record.is_success() && record.heading_bytes > 0;
     let mut states = data.read_pieces_from(pieces.start).take(pieces.len());
     states.try_fold(None, |last, state| {
-        Ok(state?.record.filter(has_heading).or(last))
+        Ok(state?
+            .record
+            .filter(|record| record.is_success() && record.heading_bytes > 0)
+            .or(last))
     })
 }
 
@@ -262,8 +264,9 @@ pub fn save_archive(mut archive: impl Read, saver: &mut impl FileSink) -> Result
         if entry.header().entry_type().is_dir() {
             saver.save_folder(&path, mode)?;
         } else {
-            let open = || Ok(WholeReader((Box::new(entry) as Box<dyn Read>).take(bytes)));
-            saver.save(&path, Permissions::Exact(mode), None, open)?;
+            saver.save(&path, Permissions::Exact(mode), None, || {
+                Ok(WholeReader((Box::new(entry) as Box<dyn Read>).take(bytes)))
+            })?;
         }
     }
     // An archive has an end even if its writer has failed. The error follows it.

@@ -20,7 +20,7 @@ use rustix::{
     io::Errno,
 };
 use sha2::{Digest as _, Sha256};
-use walkdir::{DirEntry, WalkDir};
+use walkdir::WalkDir;
 
 use self::letter_case::Spellings;
 use crate::{Extent, IoContext as _, PieceId, RawText, Result};
@@ -199,15 +199,6 @@ impl Saver {
 
     fn list_outdated(&mut self) -> Vec<RawText> {
         self.kept.sort_unstable();
-        let select = |entry: DirEntry| {
-            let path = RawText::from(entry.path().strip_prefix(&self.path).ok()?);
-            let file = hash_file(
-                &path,
-                &statat(&self.root, path.as_path(), AtFlags::SYMLINK_NOFOLLOW).ok()?,
-            );
-            (self.has_written(file) && self.owns(file) && self.kept.binary_search(&file).is_err())
-                .then_some(path)
-        };
         let searched = if self.kept.len() < self.written.len() {
             self.written.len() + MAX_FOREIGN_ENTRIES
         } else {
@@ -218,7 +209,19 @@ impl Saver {
             .into_iter()
             .take(searched)
             .flatten();
-        let mut outdated: Vec<RawText> = entries.filter_map(select).collect();
+        let mut outdated: Vec<RawText> = entries
+            .filter_map(|entry| {
+                let path = RawText::from(entry.path().strip_prefix(&self.path).ok()?);
+                let file = hash_file(
+                    &path,
+                    &statat(&self.root, path.as_path(), AtFlags::SYMLINK_NOFOLLOW).ok()?,
+                );
+                (self.has_written(file)
+                    && self.owns(file)
+                    && self.kept.binary_search(&file).is_err())
+                .then_some(path)
+            })
+            .collect();
         outdated.sort_unstable();
         outdated
     }
@@ -268,7 +271,9 @@ impl FileSink for Saver {
             )))
         });
         let is_saved = self.note_refusal(path, saved)?;
-        self.report.saved += u64::from(is_saved);
+        if is_saved {
+            self.report.saved += 1;
+        }
         Ok(())
     }
 
@@ -310,8 +315,9 @@ impl Saver {
         let is_inside = path
             .components()
             .all(|part| matches!(part, Component::Normal(_)));
-        let Some((parent, name)) = path.parent().zip(path.file_name()).filter(|_| is_inside) else {
-            return Ok(Err("would be outside the folder"));
+        let (parent, name) = match (path.parent(), path.file_name()) {
+            (Some(parent), Some(name)) if is_inside => (parent, name),
+            _ => return Ok(Err("would be outside the folder")),
         };
         let mut folder = self.root.try_clone()?;
         for part in parent {

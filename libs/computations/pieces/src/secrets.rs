@@ -41,12 +41,15 @@ impl Masker {
 
     /// Masks all secrets in a text, also those that overlap.
     pub fn mask(&self, text: &mut [u8]) {
-        let find = |secret: &Vec<u8>| {
-            memmem::find_iter(text, secret)
-                .map(|at| at..at + secret.len())
-                .collect::<Vec<_>>()
-        };
-        let places: Vec<_> = self.0.iter().flat_map(find).collect();
+        let places: Vec<_> = self
+            .0
+            .iter()
+            .flat_map(|secret| {
+                memmem::find_iter(text, secret)
+                    .map(|at| at..at + secret.len())
+                    .collect::<Vec<_>>()
+            })
+            .collect();
         places.into_iter().for_each(|place| text[place].fill(b'*'));
     }
 

@@ -43,18 +43,18 @@ impl Signature {
             .chain(common)
             .find(differs)
             .map(|name| format!("{name} has changed"));
-        let added = || {
-            self.list_names()
-                .find(differs)
-                .map(|name| format!("{name} is new"))
-        };
-        let removed = || {
-            earlier
-                .list_names()
-                .find(differs)
-                .map(|name| format!("{name} is gone or no longer used"))
-        };
-        changed.or_else(added).or_else(removed)
+        changed
+            .or_else(|| {
+                self.list_names()
+                    .find(differs)
+                    .map(|name| format!("{name} is new"))
+            })
+            .or_else(|| {
+                earlier
+                    .list_names()
+                    .find(differs)
+                    .map(|name| format!("{name} is gone or no longer used"))
+            })
     }
 }
 

@@ -106,11 +106,10 @@ pub fn check_earlier_run(name: &str, status: &RunStatus) -> Result<()> {
             ("is incomplete, and in progress", "wait for its end")
         }
     };
-    let state = status
-        .error
-        .clone()
-        .filter(|_| status.done == status.total)
-        .unwrap_or_else(|| status.describe_counts());
+    let state = match &status.error {
+        Some(error) if status.done == status.total => error.clone(),
+        _ => status.describe_counts(),
+    };
     Err(Error::invalid(
         format!("--from: the run `{name}` {fault}: {state}"),
         hint,

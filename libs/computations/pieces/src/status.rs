@@ -376,9 +376,10 @@ impl RunStatus {
         let line = line
             .map(|line| format!(": {}", line.trim()))
             .unwrap_or_default();
-        match error.contains(&failed.reason) {
-            true => format!("{error}{line}"),
-            false => format!("{error}; {}: {}{line}", failed.label, failed.reason),
+        if error.contains(&failed.reason) {
+            format!("{error}{line}")
+        } else {
+            format!("{error}; {}: {}{line}", failed.label, failed.reason)
         }
     }
 

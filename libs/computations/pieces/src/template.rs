@@ -60,23 +60,27 @@ impl CommandLine {
 
 impl fmt::Display for CommandLine {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Braces need no quotes unless they hold a list.
-        let without_braces = |word: &RawText| {
-            word.0
-                .iter()
-                .map(|b| if b"{}".contains(b) { b'x' } else { *b })
-                .collect()
-        };
-        let quote = |word: &RawText| match RawText(without_braces(word)).quote().contains('\'') {
-            true => word.quote(),
-            false => word.to_string(),
-        };
         match self {
             Self::Words(words) => {
-                formatter.write_str(&words.iter().map(quote).collect::<Vec<_>>().join(" "))
+                formatter.write_str(&words.iter().map(quote_word).collect::<Vec<_>>().join(" "))
             }
             Self::Shell(text) => text.fmt(formatter),
         }
+    }
+}
+
+fn quote_word(word: &RawText) -> String {
+    // Braces need no quotes unless they hold a list.
+    let without_braces = RawText(
+        word.0
+            .iter()
+            .map(|b| if b"{}".contains(b) { b'x' } else { *b })
+            .collect(),
+    );
+    if without_braces.quote().contains('\'') {
+        word.quote()
+    } else {
+        word.to_string()
     }
 }
 
@@ -134,25 +138,27 @@ impl Template {
         template.name_inner_shells();
         let mut varying = (0..template.parsed.slots.len())
             .filter(|at| template.parsed.slots[*at].placeholder.varies());
-        let is_argument = |at: usize| {
-            template
-                .list_words()
-                .any(|word| word.atoms == [Atom::Slot(at)])
-        };
-        if template.is_shell && !varying.all(is_argument) {
+        if template.is_shell
+            && !varying.all(|at| {
+                template
+                    .list_words()
+                    .any(|word| word.atoms == [Atom::Slot(at)])
+            })
+        {
             return Err(Error::invalid(
                 "with --batch, a placeholder stands for several arguments, so in --shell it must be a word of its own",
                 "to handle them one by one, write: for f in {}; do … || exit; done",
             ));
         }
-        let varies = |word: &&Word| {
-            word.slots
-                .clone()
-                .any(|at| template.parsed.slots[at].placeholder.varies())
-        };
-        if list_commands(&template.parsed.statements)
-            .any(|command| command.words.iter().filter(varies).count() > 1)
-        {
+        let has_several = list_commands(&template.parsed.statements).any(|command| {
+            let varying = command.words.iter().filter(|word| {
+                word.slots
+                    .clone()
+                    .any(|at| template.parsed.slots[at].placeholder.varies())
+            });
+            varying.count() > 1
+        });
+        if has_several {
             return Err(Error::invalid(
                 "with --batch, a program can have only one argument with a placeholder of the piece, because `a {} {name}` \
                  would become `a FILE FILE NAME NAME`",
@@ -273,11 +279,11 @@ impl Template {
     /// Appends a value as the last argument. After `;` or `|`, it would run as a program.
     fn append_value(&mut self, slot: Slot) -> Result<()> {
         let number = self.parsed.slots.len();
-        let last = self
-            .parsed
-            .statements
-            .last_mut()
-            .filter(|_| self.parsed.is_open_ended);
+        let last = if self.parsed.is_open_ended {
+            self.parsed.statements.last_mut()
+        } else {
+            None
+        };
         let Some(Statement::Command(command)) = last else {
             // Such a command may need only the standard input.
             if slot.placeholder == Placeholder::Inputs {
@@ -361,7 +367,10 @@ impl Template {
             .filter(|command| command.assignments.is_empty())?;
         // A single word before further commands may define a function.
         let may_define = first.words.len() == 1 && commands.next().is_some();
-        to_literal(&first.words.first().filter(|_| !may_define)?.atoms).map(RawText)
+        if may_define {
+            return None;
+        }
+        to_literal(&first.words.first()?.atoms).map(RawText)
     }
 
     /// Returns the first program if Marea looks it up in `PATH` itself, and no shell does.
@@ -431,13 +440,17 @@ fn parse_words(words: &[RawText], vocabulary: Vocabulary<'_>) -> Result<ParsedCo
         .iter()
         .map(|word| parse_word(&word.0, vocabulary, &mut parsed.slots));
     let words = words.collect::<Result<Vec<Word>>>()?;
-    let to_token = |atom: &Atom| match atom {
-        Atom::Slot(number) => Token::Slot(*number),
-        other => Token::Text(other.byte().into_iter().collect()),
-    };
     let tokens = words
         .iter()
-        .map(|word| word.atoms.iter().map(to_token).collect())
+        .map(|word| {
+            word.atoms
+                .iter()
+                .map(|atom| match atom {
+                    Atom::Slot(number) => Token::Slot(*number),
+                    other => Token::Text(other.byte().into_iter().collect()),
+                })
+                .collect()
+        })
         .collect();
     parsed.statements.push(Statement::Command(SimpleCommand {
         words,

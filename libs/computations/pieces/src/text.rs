@@ -29,15 +29,18 @@ impl RawText {
 
     /// Returns the text as one word of a shell command.
     pub fn quote(&self) -> String {
-        let is_plain = |c: char| c.is_alphanumeric() || "/._-+:,@%=".contains(c);
         match std::str::from_utf8(&self.0) {
-            Ok(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),
+            Ok(text) if !text.is_empty() && text.chars().all(needs_no_quotes) => text.to_owned(),
             Ok(text) if find_disguise(text).is_none() => {
                 format!("'{}'", text.replace('\'', r"'\''"))
             }
             _ => format!("$'{}'", self.0.escape_ascii()),
         }
     }
+}
+
+fn needs_no_quotes(c: char) -> bool {
+    c.is_alphanumeric() || "/._-+:,@%=".contains(c)
 }
 
 impl fmt::Display for RawText {
@@ -125,24 +128,23 @@ pub fn find_last_lines(text: &[u8], count: usize) -> Vec<String> {
         line.rsplit(|byte| *byte == b'\r')
             .find(|part| !part.trim_ascii().is_empty())
     });
-    let show = |line: &[u8]| {
-        let line = RawText(
-            remove_colors(line)
-                .iter()
-                .map(|byte| if *byte == b'\t' { b' ' } else { *byte })
-                .collect(),
-        );
-        line.to_string().chars().take(MAX_LINE_CHARACTERS).collect()
-    };
-    let mut lines: Vec<String> = lines.take(count).map(show).collect();
+    let mut lines: Vec<String> = lines.take(count).map(show_line).collect();
     lines.reverse();
     lines
 }
 
+fn show_line(line: &[u8]) -> String {
+    let line = RawText(
+        remove_colors(line)
+            .iter()
+            .map(|byte| if *byte == b'\t' { b' ' } else { *byte })
+            .collect(),
+    );
+    line.to_string().chars().take(MAX_LINE_CHARACTERS).collect()
+}
+
 /// Returns true if some bytes of an output are no text in any common encoding.
 pub fn is_binary(bytes: &[u8]) -> bool {
-    let is_control =
-        |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && *byte != b'\x1b';
     // Texts in encodings other than UTF-8 have spaces, digits or line breaks between their letters.
     let invalid: usize = bytes.utf8_chunks().map(|chunk| chunk.invalid().len()).sum();
     let has_words = bytes
@@ -151,7 +153,10 @@ pub fn is_binary(bytes: &[u8]) -> bool {
         .count()
         * MAX_WORD_BYTES
         >= bytes.len();
-    bytes.iter().any(is_control) || (invalid > bytes.len() / 10 && !has_words)
+    let has_control = bytes
+        .iter()
+        .any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace() && *byte != b'\x1b');
+    has_control || (invalid > bytes.len() / 10 && !has_words)
 }
 
 /// Removes the sequences with which programs choose colors and move the cursor.

@@ -72,12 +72,15 @@ impl RunFolder {
         }
         let data = self.open_data()?;
         let used = measure_use(&data)?;
-        let is_whole = |number: &u64| {
-            self.bundle_path(*number)
-                .metadata()
-                .is_ok_and(|about| about.len() == used[number])
-        };
-        let whole: HashSet<u64> = used.keys().copied().filter(is_whole).collect();
+        let whole: HashSet<u64> = used
+            .keys()
+            .copied()
+            .filter(|number| {
+                self.bundle_path(*number)
+                    .metadata()
+                    .is_ok_and(|about| about.len() == used[number])
+            })
+            .collect();
         let number = FIRST_COPY_NUMBER + jiff::Timestamp::now().as_microsecond().unsigned_abs();
         let mut bundle = BundleWriter::create(&self.bundle_path(number), number)?;
         let mut places = vec![];

@@ -105,12 +105,6 @@ impl Plan {
     /// Returns the pieces in their order.
     pub fn read_pieces(&self) -> impl Iterator<Item = Result<PlannedPiece>> + Send + '_ {
         let mut reader = FrameReader::at(&self.file, self.first_piece, 1 << 16);
-        let damaged = || {
-            Error::invalid(
-                "the stored list of pieces is damaged",
-                "run the same command again",
-            )
-        };
         let total = if self.head.is_growing {
             u32::MAX
         } else {
@@ -118,7 +112,10 @@ impl Plan {
         };
         (0..total).map_while(
             move |_| match reader.read_value().during("read the list of pieces") {
-                Ok(None) if !self.head.is_growing => Some(Err(damaged())),
+                Ok(None) if !self.head.is_growing => Some(Err(Error::invalid(
+                    "the stored list of pieces is damaged",
+                    "run the same command again",
+                ))),
                 read => read.transpose(),
             },
         )

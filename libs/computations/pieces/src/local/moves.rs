@@ -1,10 +1,6 @@
 //! Finds the run of a working folder that has been moved or renamed.
 
-use std::{
-    fs::{self, Metadata},
-    os::unix::fs::MetadataExt as _,
-    path::Path,
-};
+use std::{fs, os::unix::fs::MetadataExt as _, path::Path};
 
 use super::{LocalRuns, RunFolder};
 use crate::{IoContext as _, RawText, Result, hash_value};
@@ -16,22 +12,24 @@ const MAX_LANDMARKS: usize = 8;
 
 /// Returns hashes that a move of a folder keeps: one of its inode, and those of its oldest entries.
 pub fn list_landmarks(folder: &Path) -> Vec<u64> {
-    // The system gives the inode of a deleted folder to the next one, but not its time of birth.
-    let identify = |about: Metadata| Some(hash_value(&(about.ino(), about.created().ok()?)));
     let entries = fs::read_dir(folder)
         .into_iter()
         .flatten()
         .flatten()
         .take(MAX_ENTRIES);
-    let read = |entry: fs::DirEntry| {
-        Some((
-            entry.metadata().ok()?.modified().ok()?,
-            RawText::from(entry.file_name()),
-        ))
-    };
-    let mut entries: Vec<_> = entries.filter_map(read).collect();
+    let mut entries: Vec<_> = entries
+        .filter_map(|entry| {
+            Some((
+                entry.metadata().ok()?.modified().ok()?,
+                RawText::from(entry.file_name()),
+            ))
+        })
+        .collect();
     entries.sort_unstable();
-    let own = fs::metadata(folder).ok().and_then(identify);
+    // The system gives the inode of a deleted folder to the next one, but not its time of birth.
+    let own = fs::metadata(folder)
+        .ok()
+        .and_then(|about| Some(hash_value(&(about.ino(), about.created().ok()?))));
     own.into_iter()
         .chain(entries.iter().take(MAX_LANDMARKS).map(hash_value))
         .collect()
@@ -41,12 +39,11 @@ impl LocalRuns {
     /// Finds the run that a working folder had under another path.
     pub fn find_moved(&self, working_folder: &Path, name: &str) -> Option<RunFolder> {
         let landmarks = list_landmarks(working_folder);
-        let is_named = |run: &RunFolder| {
+        let runs = self.list().ok()?.into_iter().filter(|run| {
             run.key()
                 .rsplit_once('-')
                 .is_some_and(|(own, _)| own == name)
-        };
-        let runs = self.list().ok()?.into_iter().filter(is_named);
+        });
         let moved = runs.filter_map(|run| {
             let description = run.read_description().ok()??;
             let is_here = |marks: &[u64]| {
@@ -93,7 +90,10 @@ impl LocalRuns {
     /// Lets a folder below a moved working folder keep the list of the files that a run has saved there.
     pub(super) fn move_inventory(&self, name: &str, folder: &Path) {
         let inventory = self.inventory_path(name, folder);
-        let Some(here) = std::env::current_dir().ok().filter(|_| !inventory.exists()) else {
+        if inventory.exists() {
+            return;
+        }
+        let Ok(here) = std::env::current_dir() else {
             return;
         };
         let earlier = self

@@ -219,21 +219,20 @@ impl RunFolder {
     /// Returns the other runs of these working folders whose pieces have written files.
     pub fn list_neighbors(&self, working_folders: &[&Path]) -> Vec<RunFolder> {
         let runs = LocalRuns::new(self.locate_state().to_owned());
-        let is_neighbor = |run: &RunFolder| {
-            let key = run.key();
-            let name = key.rsplit_once('-').map_or("", |(name, _)| name);
-            key != self.key()
-                && working_folders
-                    .iter()
-                    .any(|folder| runs.locate(folder, name).key() == key)
-        };
         let entries = std::fs::read_dir(runs.path().join("runs"))
             .into_iter()
             .flatten()
             .flatten();
         let neighbors = entries
             .map(|entry| RunFolder::new(entry.path()))
-            .filter(is_neighbor);
+            .filter(|run| {
+                let key = run.key();
+                let name = key.rsplit_once('-').map_or("", |(name, _)| name);
+                key != self.key()
+                    && working_folders
+                        .iter()
+                        .any(|folder| runs.locate(folder, name).key() == key)
+            });
         neighbors.filter(|run| run.join(FILE).exists()).collect()
     }
 

@@ -19,25 +19,10 @@ impl PathPattern {
     /// Reads a pattern for paths from the working folder. With `is_anywhere`, one without a slash matches a name in any
     /// folder, as in `.gitignore`. Returns `None` if it is empty, or its braces stand for too many words.
     pub fn parse(text: &[u8], is_anywhere: bool) -> Option<Self> {
-        let split = |word: Vec<u8>| {
-            let names = word
-                .split(|byte| *byte == b'/')
-                .filter(|part| !matches!(*part, b"" | b"."));
-            let has_folder = word.strip_suffix(b"/").unwrap_or(&word).contains(&b'/');
-            let first = if word.starts_with(b"/") {
-                Some(&b"/"[..])
-            } else {
-                (is_anywhere && !has_folder).then_some(&b"**"[..])
-            };
-            let mut parts: Vec<Vec<u8>> =
-                first.into_iter().chain(names).map(<[u8]>::to_vec).collect();
-            parts.dedup_by(|later, first| later == first && first == b"**");
-            parts
-        };
         Some(Self {
             words: expand_braces(Some(text).filter(|text| !text.is_empty())?, MAX_WORDS)?
                 .into_iter()
-                .map(split)
+                .map(|word| split_word(&word, is_anywhere))
                 .collect(),
         })
     }
@@ -52,17 +37,15 @@ impl PathPattern {
                         || (names.next().is_some() && matches(parts, names))
                 }
                 Some((part, rest)) => {
-                    let is_match = |name: &[u8]| {
+                    let is_match = names.next().is_some_and(|name| {
+                        let name = name.as_encoded_bytes();
                         if name == b"/" {
                             part == b"/"
                         } else {
                             matches_part(part, name)
                         }
-                    };
-                    names
-                        .next()
-                        .is_some_and(|name| is_match(name.as_encoded_bytes()))
-                        && matches(rest, names)
+                    });
+                    is_match && matches(rest, names)
                 }
             }
         }
@@ -100,6 +83,21 @@ impl PathPattern {
     }
 }
 
+fn split_word(word: &[u8], is_anywhere: bool) -> Vec<Vec<u8>> {
+    let names = word
+        .split(|byte| *byte == b'/')
+        .filter(|part| !matches!(*part, b"" | b"."));
+    let has_folder = word.strip_suffix(b"/").unwrap_or(word).contains(&b'/');
+    let first = if word.starts_with(b"/") {
+        Some(&b"/"[..])
+    } else {
+        (is_anywhere && !has_folder).then_some(&b"**"[..])
+    };
+    let mut parts: Vec<Vec<u8>> = first.into_iter().chain(names).map(<[u8]>::to_vec).collect();
+    parts.dedup_by(|later, first| later == first && first == b"**");
+    parts
+}
+
 /// The argument of `--collect`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CollectPattern(pub PathPattern);
@@ -108,8 +106,11 @@ impl std::str::FromStr for CollectPattern {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let pattern =
-            PathPattern::parse(text.as_bytes(), false).filter(|_| text.len() <= MAX_PATTERN_BYTES);
+        let pattern = if text.len() <= MAX_PATTERN_BYTES {
+            PathPattern::parse(text.as_bytes(), false)
+        } else {
+            None
+        };
         let expected = "expected a folder or a pattern below the working folder, of at most 1,000 bytes, such as results or \
                         'plots/*.png'";
         pattern

@@ -131,11 +131,12 @@ impl History {
         basis: &Basis,
     ) -> Option<&Edition> {
         let matches = |edition: &Edition| edition.explain_change(basis).is_none();
-        let is_same = |edition: &Edition| {
-            with_results.contains(&edition.id) && edition.variables == basis.variables
-        };
-        self.find_latest(with_results, |edition| matches(edition) && is_same(edition))
-            .or_else(|| self.find_latest(with_results, matches))
+        self.find_latest(with_results, |edition| {
+            matches(edition)
+                && with_results.contains(&edition.id)
+                && edition.variables == basis.variables
+        })
+        .or_else(|| self.find_latest(with_results, matches))
     }
 
     /// Returns true if the latest start of an edition had other variables.

@@ -122,25 +122,26 @@ impl Writers {
         after: Vec<SeenPath>,
         earlier: &[SeenPath],
     ) -> Vec<SeenPath> {
-        let is_output = |seen: &&SeenPath| matches!(seen.usage, Usage::Write | Usage::Append);
-        let explain = |seen: SeenPath| {
-            let is_expected = find_seen(earlier, &seen.path)
-                .is_some_and(|old| old.change != Change::None)
-                || before
-                    .iter()
-                    .filter(is_output)
-                    .any(|output| output.path.as_path().starts_with(seen.path.as_path()));
-            let before = find_seen(before, &seen.path).and_then(|before| before.state);
-            let change = match seen.usage {
-                Usage::Unfollowed => return None,
-                Usage::SharedFolder => Change::None,
-                _ if self.is_log(&seen) => return None,
-                _ => self.explain_change(record, &seen, before, is_expected),
-            };
-            let counts = seen.state.is_some() && (seen.usage.has_content() || !seen.is_shared);
-            (counts || change != Change::None).then_some(SeenPath { change, ..seen })
-        };
-        after.into_iter().filter_map(explain).collect()
+        after
+            .into_iter()
+            .filter_map(|seen| {
+                let is_expected = find_seen(earlier, &seen.path)
+                    .is_some_and(|old| old.change != Change::None)
+                    || before
+                        .iter()
+                        .filter(|other| matches!(other.usage, Usage::Write | Usage::Append))
+                        .any(|output| output.path.as_path().starts_with(seen.path.as_path()));
+                let before = find_seen(before, &seen.path).and_then(|before| before.state);
+                let change = match seen.usage {
+                    Usage::Unfollowed => return None,
+                    Usage::SharedFolder => Change::None,
+                    _ if self.is_log(&seen) => return None,
+                    _ => self.explain_change(record, &seen, before, is_expected),
+                };
+                let counts = seen.state.is_some() && (seen.usage.has_content() || !seen.is_shared);
+                (counts || change != Change::None).then_some(SeenPath { change, ..seen })
+            })
+            .collect()
     }
 
     fn explain_change(
@@ -191,10 +192,11 @@ impl Writers {
         let path = self.add_writer(&seen.path, record);
         path.was_created |= is_created;
         path.rounds.add(record);
-        path.content = seen
-            .state
-            .map(Fingerprint::identify)
-            .filter(|_| seen.usage.has_content());
+        path.content = if seen.usage.has_content() {
+            seen.state.map(Fingerprint::identify)
+        } else {
+            None
+        };
         let is_repeated =
             path.rounds.count >= 2 && (path.was_created || seen.usage == Usage::Write);
         let is_continued =
@@ -213,16 +215,19 @@ impl Writers {
 
     /// Finds an input of a reused piece that another piece has changed during this start.
     pub fn find_replaced_input<'r>(&self, reused: &'r Record) -> Option<&'r RawText> {
-        let is_replaced = |seen: &&SeenPath| {
-            let content = self
-                .paths
-                .get(&xxh3_64(&seen.path.0))
-                .and_then(|path| path.content);
-            let is_input =
-                seen.change == Change::None && seen.usage.has_content() && !self.is_log(seen);
-            is_input && content.is_some() && content != seen.state.map(Fingerprint::identify)
-        };
-        reused.seen.iter().find(is_replaced).map(|seen| &seen.path)
+        reused
+            .seen
+            .iter()
+            .find(|seen| {
+                let content = self
+                    .paths
+                    .get(&xxh3_64(&seen.path.0))
+                    .and_then(|path| path.content);
+                let is_input =
+                    seen.change == Change::None && seen.usage.has_content() && !self.is_log(seen);
+                is_input && content.is_some() && content != seen.state.map(Fingerprint::identify)
+            })
+            .map(|seen| &seen.path)
     }
 
     /// Returns a remark about a change during this start that may be somebody else's.

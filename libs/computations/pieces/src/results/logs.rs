@@ -38,21 +38,20 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
     let index: Option<u32> = wanted.strip_prefix('#').unwrap_or(wanted).parse().ok();
     let mut by_name = None;
     let mut by_index = None;
-    let mut first_of_batch = None;
+    let mut first_of_batch: Option<PieceState> = None;
     // An index needs no search of all pieces. The first of its batch is at most this far before it.
-    let first = index
-        .filter(|_| wanted.starts_with('#'))
-        .map_or(0, |index| index.saturating_sub(MAX_BATCH_PIECES));
+    let first = match index {
+        Some(index) if wanted.starts_with('#') => index.saturating_sub(MAX_BATCH_PIECES),
+        _ => 0,
+    };
     for state in data.read_pieces_from(first) {
         let state = state?;
         let piece = &state.listed.piece;
         let path = state.listed.piece.value().as_path();
         let follows = state.record.as_ref().is_some_and(Record::follows_in_batch);
-        let select = || {
-            first_of_batch
-                .clone()
-                .filter(|_| follows)
-                .unwrap_or_else(|| state.clone())
+        let select = || match &first_of_batch {
+            Some(first) if follows => first.clone(),
+            _ => state.clone(),
         };
         if path == Path::new(wanted.strip_prefix("./").unwrap_or(wanted))
             || [piece.label(), piece.label().replace(", ", ",")]
@@ -70,11 +69,11 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
             first_of_batch = Some(state);
         }
     }
-    let joined = data
-        .joined()
-        .filter(|_| wanted.trim_start_matches('-') == "join")
-        .cloned()
-        .map(LoggedStep::Join);
+    let joined = if wanted.trim_start_matches('-') == "join" {
+        data.joined().cloned().map(LoggedStep::Join)
+    } else {
+        None
+    };
     by_name
         .or(by_index)
         .map(LoggedStep::Piece)

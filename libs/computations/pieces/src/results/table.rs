@@ -157,11 +157,10 @@ impl<'r> TableReader<'r> {
         while let Some(state) = pieces.next() {
             let PieceState { listed, record } = state?;
             let mut batch = vec![listed.piece];
-            let follows = |next: &Result<PieceState>| {
+            while let Some(next) = pieces.next_if(|next| {
                 next.as_ref()
                     .is_ok_and(|next| next.record.as_ref().is_some_and(Record::follows_in_batch))
-            };
-            while let Some(next) = pieces.next_if(follows) {
+            }) {
                 batch.push(next?.listed.piece);
             }
             let row = self.read_row(listed.index, &batch, record.as_ref())?;
@@ -246,14 +245,14 @@ impl<'r> TableReader<'r> {
         let read = output.len() as u64;
         output.extend(self.read_output(stdout, read, self.max_output_bytes - read)?);
         let text = String::from_utf8_lossy(&output);
-        let count_new = |fields: &[(String, Cell)]| {
-            fields
-                .iter()
-                .filter(|(name, _)| !self.fields.contains_key(name))
-                .count()
-        };
         let parse = |text: &str| {
-            parse_object(text).filter(|fields| self.fields.len() + count_new(fields) <= MAX_FIELDS)
+            parse_object(text).filter(|fields| {
+                let new = fields
+                    .iter()
+                    .filter(|(name, _)| !self.fields.contains_key(name))
+                    .count();
+                self.fields.len() + new <= MAX_FIELDS
+            })
         };
         let fields = match parse(&text) {
             Some(fields) => fields,
@@ -335,23 +334,6 @@ pub fn write_table(data: &dyn RunData, format: TableFormat, output: &mut dyn Wri
 
 /// Returns the first rows in an order. Numbers come before texts, and empty cells last in both directions.
 pub fn read_sorted_table(data: &dyn RunData, order: &TableOrder) -> Result<SortedTable> {
-    let compare = |a: &Cell, b: &Cell| match (a.to_number(), b.to_number()) {
-        (Some(a), Some(b)) if order.descending => b.total_cmp(&a),
-        (Some(a), Some(b)) => a.total_cmp(&b),
-        (Some(_), None) => Ordering::Less,
-        (None, Some(_)) => Ordering::Greater,
-        _ if a.text().is_empty() || b.text().is_empty() => {
-            a.text().is_empty().cmp(&b.text().is_empty())
-        }
-        _ if order.descending => b.text().cmp(a.text()),
-        _ => a.text().cmp(b.text()),
-    };
-    let shorten = |cell: &Cell| {
-        let text = RawText(cell.text().replace(['\n', '\t'], " ").into_bytes()).to_string();
-        text.char_indices()
-            .nth(MAX_SORTED_CHARACTERS)
-            .map_or(text.clone(), |(end, _)| format!("{}…", &text[..end]))
-    };
     let mut reader = TableReader::new(data, MAX_SORTED_OUTPUT_BYTES)?;
     let mut rows: Vec<(Cell, Vec<String>)> = vec![];
     let mut total = 0;
@@ -361,9 +343,10 @@ pub fn read_sorted_table(data: &dyn RunData, order: &TableOrder) -> Result<Sorte
             .iter()
             .position(|name| name == order.sort.as_deref().unwrap_or("index"));
         let key = column.map_or(Cell::Empty, |at| row[at].clone());
-        let at = rows.partition_point(|(other, _)| compare(other, &key) != Ordering::Greater);
+        let at = rows
+            .partition_point(|(other, _)| compare_cells(other, &key, order) != Ordering::Greater);
         if at < MAX_SORTED_ROWS {
-            rows.insert(at, (key, row.iter().map(shorten).collect()));
+            rows.insert(at, (key, row.iter().map(shorten_cell).collect()));
             rows.truncate(MAX_SORTED_ROWS);
         }
         Ok(())
@@ -375,13 +358,36 @@ pub fn read_sorted_table(data: &dyn RunData, order: &TableOrder) -> Result<Sorte
             "",
         ));
     }
-    let fill = |(_, mut row): (Cell, Vec<String>)| {
-        row.resize(columns.len(), String::new());
-        row
-    };
     Ok(SortedTable {
-        rows: rows.into_iter().map(fill).collect(),
+        rows: rows
+            .into_iter()
+            .map(|(_, mut row)| {
+                row.resize(columns.len(), String::new());
+                row
+            })
+            .collect(),
         columns,
         total,
     })
+}
+
+fn compare_cells(a: &Cell, b: &Cell, order: &TableOrder) -> Ordering {
+    match (a.to_number(), b.to_number()) {
+        (Some(a), Some(b)) if order.descending => b.total_cmp(&a),
+        (Some(a), Some(b)) => a.total_cmp(&b),
+        (Some(_), None) => Ordering::Less,
+        (None, Some(_)) => Ordering::Greater,
+        _ if a.text().is_empty() || b.text().is_empty() => {
+            a.text().is_empty().cmp(&b.text().is_empty())
+        }
+        _ if order.descending => b.text().cmp(a.text()),
+        _ => a.text().cmp(b.text()),
+    }
+}
+
+fn shorten_cell(cell: &Cell) -> String {
+    let text = RawText(cell.text().replace(['\n', '\t'], " ").into_bytes()).to_string();
+    text.char_indices()
+        .nth(MAX_SORTED_CHARACTERS)
+        .map_or(text.clone(), |(end, _)| format!("{}…", &text[..end]))
 }

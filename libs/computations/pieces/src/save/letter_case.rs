@@ -21,14 +21,14 @@ impl Spellings {
     /// Returns another name for a file in `folder` if it would replace an earlier one.
     pub fn avoid_twin(&mut self, path: &RawText, folder: &OwnedFd) -> io::Result<Option<OsString>> {
         // Such disks also ignore whether an accent is a character of its own.
-        let fold = |text: &str| {
-            text.nfd()
+        let folded = match std::str::from_utf8(&path.0) {
+            Ok(text) => text
+                .nfd()
                 .flat_map(char::to_lowercase)
                 .collect::<String>()
-                .into_bytes()
+                .into_bytes(),
+            Err(_) => path.0.to_ascii_lowercase(),
         };
-        let folded =
-            std::str::from_utf8(&path.0).map_or_else(|_| path.0.to_ascii_lowercase(), fold);
         let count = *self
             .counts
             .entry(xxh3_64(&folded))

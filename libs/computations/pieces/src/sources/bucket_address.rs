@@ -19,12 +19,10 @@ impl BucketAddress {
     /// Returns true if a path on the command line is meant as an address, even with a wrong scheme.
     pub fn is_meant(path: &std::path::Path) -> bool {
         let text = path.to_string_lossy();
-        let is_scheme =
-            |scheme: &str| !scheme.is_empty() && scheme.chars().all(|c| c.is_ascii_alphanumeric());
         text.starts_with("s3:/")
-            || text
-                .split_once("://")
-                .is_some_and(|(scheme, _)| is_scheme(scheme))
+            || text.split_once("://").is_some_and(|(scheme, _)| {
+                !scheme.is_empty() && scheme.chars().all(|c| c.is_ascii_alphanumeric())
+            })
     }
 
     /// Returns the prefix as a folder: empty, or with a slash at its end.

@@ -52,12 +52,7 @@ impl GridItem {
     fn parse(text: String) -> Result<Self, String> {
         let numbers: Option<Vec<_>> = text.split("..").map(split_number).collect();
         let Some(numbers) = numbers.filter(|numbers| matches!(numbers.len(), 2 | 3)) else {
-            let is_number = |part: &str| {
-                part.trim_start_matches('.')
-                    .parse::<f64>()
-                    .is_ok_and(f64::is_finite)
-            };
-            if text.contains("..") && text.split("..").all(is_number) {
+            if text.contains("..") && text.split("..").all(is_finite_number) {
                 return Err(format!(
                     "`{text}` is no range; expected plain numbers such as 1..4 or 0..1..0.25, or a list"
                 ));
@@ -78,21 +73,23 @@ impl GridItem {
                 "`{text}`: expected at most {MAX_DIGITS} digits before and after the point"
             ));
         }
-        let scale = |(whole, fraction): &(&str, &str)| {
-            format!("{whole}{fraction:0<decimals$}")
-                .parse()
-                .unwrap_or(0)
+        let scaled: Vec<i64> = numbers
+            .iter()
+            .map(|(whole, fraction)| {
+                format!("{whole}{fraction:0<decimals$}")
+                    .parse()
+                    .unwrap_or(0)
+            })
+            .collect();
+        let (first, last, step): (i64, i64, i64) = match &scaled[..] {
+            [first, last] if decimals == 0 => (*first, *last, 1),
+            [first, last, step] if *step > 0 => (*first, *last, *step),
+            _ => {
+                return Err(format!(
+                    "`{text}` needs a step above 0 as its third number, as in 0..1..0.25"
+                ));
+            }
         };
-        let (first, last, step): (i64, i64, i64) =
-            match &numbers.iter().map(scale).collect::<Vec<_>>()[..] {
-                [first, last] if decimals == 0 => (*first, *last, 1),
-                [first, last, step] if *step > 0 => (*first, *last, *step),
-                _ => {
-                    return Err(format!(
-                        "`{text}` needs a step above 0 as its third number, as in 0..1..0.25"
-                    ));
-                }
-            };
         if first > last {
             return Err(format!("`{text}`: expected the lower number first"));
         }
@@ -149,6 +146,12 @@ impl GridItem {
             }
         }
     }
+}
+
+fn is_finite_number(part: &str) -> bool {
+    part.trim_start_matches('.')
+        .parse::<f64>()
+        .is_ok_and(f64::is_finite)
 }
 
 impl FromStr for GridAxis {

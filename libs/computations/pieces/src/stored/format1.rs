@@ -52,16 +52,6 @@ struct OldPiece {
 
 impl From<OldRecord> for Record {
     fn from(old: OldRecord) -> Self {
-        let to_file = |OldFile {
-                           path,
-                           bytes,
-                           executable,
-                       }| OutputFile {
-            path,
-            bytes,
-            executable,
-            mode: None,
-        };
         Self {
             id: PieceId(old.id),
             stamp: old.stamp,
@@ -82,7 +72,16 @@ impl From<OldRecord> for Record {
                 offset: old.stdout_offset,
                 bytes: old.stdout_bytes,
             },
-            files: old.files.into_iter().map(to_file).collect(),
+            files: old
+                .files
+                .into_iter()
+                .map(|file| OutputFile {
+                    path: file.path,
+                    bytes: file.bytes,
+                    executable: file.executable,
+                    mode: None,
+                })
+                .collect(),
             stderr_bytes: old.stderr_bytes,
             last_lines: old.last_lines,
             is_format1: true,

@@ -105,16 +105,13 @@ pub(super) fn inspect_commands(text: &mut ShellText) {
 
 /// Notes arithmetic in the text of `bash -c`, which gets values as its arguments.
 pub(super) fn inspect_inner_shells(text: &mut ShellText) {
-    let has_arithmetic = |command: &SimpleCommand| {
+    let inner_arithmetic = list_commands(&text.statements).find_map(|command| {
         let mut inner =
             ShellText::parse_plain(&command.words[find_shell_code(&command.words)?].text()).ok()?;
         inspect_commands(&mut inner);
         inner.arithmetic
-    };
-    if list_commands(&text.statements)
-        .find_map(has_arithmetic)
-        .is_some()
-    {
+    });
+    if inner_arithmetic.is_some() {
         text.arithmetic.get_or_insert_default();
     }
 }
@@ -169,14 +166,17 @@ fn find_syntax(command: &SimpleCommand) -> Option<String> {
 }
 
 fn find_syntax_in_word(word: &Word) -> Option<String> {
-    let unquoted = |atom: &Atom| {
-        if let Atom::Unquoted(byte) = atom {
-            *byte
-        } else {
-            b'x'
-        }
-    };
-    let text: Vec<u8> = word.atoms.iter().map(unquoted).collect();
+    let text: Vec<u8> = word
+        .atoms
+        .iter()
+        .map(|atom| {
+            if let Atom::Unquoted(byte) = atom {
+                *byte
+            } else {
+                b'x'
+            }
+        })
+        .collect();
     let is_of_bash = expand_braces(&text, 2).is_none_or(|words| words != [text.clone()])
         || contains(&text, "[^")
         || word.text().starts_with(b"/dev/tcp/");
@@ -188,14 +188,10 @@ fn note_arithmetic(command: &SimpleCommand, text: &mut ShellText) {
         return;
     };
     let has_option = |option| arguments.iter().any(|word| word.is_one_of(&[option]));
-    let is_plain = |word: &Word| {
-        let is_name =
-            measure_name(&word.source) == word.source.len() && !word.is_one_of(&NUMERIC_VARIABLES);
-        is_name
-            || (word.is_one_of(&["-r"]) || word.split_assignment().is_some())
-                && program.is_one_of(&["read", "export"])
-    };
-    let takes_names = program.is_one_of(&NAME_TAKERS) && !arguments.iter().all(is_plain);
+    let takes_names = program.is_one_of(&NAME_TAKERS)
+        && !arguments
+            .iter()
+            .all(|word| is_plain_argument(word, program));
     if takes_names || (program.is_one_of(&["printf", "test", "[", "[["]) && has_option("-v")) {
         text.arithmetic.get_or_insert_default();
     }
@@ -216,6 +212,14 @@ fn note_arithmetic(command: &SimpleCommand, text: &mut ShellText) {
             .map(str::to_owned);
         text.arithmetic.get_or_insert_default().extend(names);
     }
+}
+
+fn is_plain_argument(word: &Word, program: &Word) -> bool {
+    let is_name =
+        measure_name(&word.source) == word.source.len() && !word.is_one_of(&NUMERIC_VARIABLES);
+    is_name
+        || (word.is_one_of(&["-r"]) || word.split_assignment().is_some())
+            && program.is_one_of(&["read", "export"])
 }
 
 fn require_numbers(word: &Word, slots: &mut [Slot]) {
@@ -239,13 +243,12 @@ pub(super) fn refuse_prompt_expansion(text: &[u8], has_values: bool) -> Result<(
 
 /// Fails if arithmetic would run a part of the piece as code. A variable or a program may carry it there.
 pub(super) fn refuse_code_in_values(piece: &Piece) -> Result<(), String> {
-    let is_unfinished = |value: &&crate::RawText| piece.0.len() > 1 && value.0.ends_with(b"$");
-    let has_mark = |value: &&crate::RawText| CODE_MARKS.iter().any(|mark| contains(&value.0, mark));
-    match piece
-        .0
-        .iter()
-        .find(|value| has_mark(value) || is_unfinished(value))
-    {
+    let code = piece.0.iter().find(|value| {
+        let has_mark = CODE_MARKS.iter().any(|mark| contains(&value.0, mark));
+        let is_unfinished = piece.0.len() > 1 && value.0.ends_with(b"$");
+        has_mark || is_unfinished
+    });
+    match code {
         Some(value) => Err(format!(
             "the shell's arithmetic could run `{value}` as code; compute in a program instead"
         )),

@@ -43,28 +43,27 @@ impl Template {
                 bash::refuse_code_in_values(&listed.piece)?;
             }
         }
-        let words = match self.is_shell {
-            true => {
-                let text = self.fill_text(&values, |slot, number, position, value| {
-                    let suffix = if position == 0 {
-                        String::new()
-                    } else {
-                        format!("_{position}")
-                    };
-                    let name = format!("{VARIABLE_PREFIX}{number}{suffix}");
-                    let reference = slot.refer_to(&name, value)?;
-                    invocation
-                        .variables
-                        .push((name, OsString::from_vec(value.0.clone())));
-                    Ok(reference.into_bytes())
-                })?;
-                self.list_shell_words()
-                    .iter()
-                    .map(|word| RawText::from(*word))
-                    .chain([text])
-                    .collect()
-            }
-            false => self.fill_words(&values),
+        let words = if self.is_shell {
+            let text = self.fill_text(&values, |slot, number, position, value| {
+                let suffix = if position == 0 {
+                    String::new()
+                } else {
+                    format!("_{position}")
+                };
+                let name = format!("{VARIABLE_PREFIX}{number}{suffix}");
+                let reference = slot.refer_to(&name, value)?;
+                invocation
+                    .variables
+                    .push((name, OsString::from_vec(value.0.clone())));
+                Ok(reference.into_bytes())
+            })?;
+            self.list_shell_words()
+                .iter()
+                .map(|word| RawText::from(*word))
+                .chain([text])
+                .collect()
+        } else {
+            self.fill_words(&values)
         };
         invocation.words = words
             .into_iter()
@@ -79,15 +78,14 @@ impl Template {
             out: Path::new("{out}"),
             results: Path::new("{results}"),
         };
-        let show_slot = |slot: &Slot, listed| match slot.placeholder {
-            Placeholder::Inputs => "{}".into(),
-            _ => self.fill_slot(*slot, listed, folders),
-        };
         let values = pieces.iter().map(|listed| {
             self.parsed
                 .slots
                 .iter()
-                .map(|slot| show_slot(slot, listed))
+                .map(|slot| match slot.placeholder {
+                    Placeholder::Inputs => "{}".into(),
+                    _ => self.fill_slot(*slot, listed, folders),
+                })
                 .collect()
         });
         let values: Vec<SlotValues> = values.collect();
@@ -119,14 +117,24 @@ impl Template {
 
     /// Returns the number of bytes that a piece adds to the command of a batch.
     pub fn measure_arguments(&self, listed: &ListedPiece) -> usize {
-        let measure_token = |token: &Token| match token {
+        self.words
+            .iter()
+            .filter(|tokens| self.varies(tokens))
+            .flatten()
+            .map(|token| self.measure_token(token, listed))
+            .sum()
+    }
+
+    fn measure_token(&self, token: &Token, listed: &ListedPiece) -> usize {
+        match token {
             Token::Text(text) if !self.is_shell => text.len(),
             Token::Text(_) => 0,
             Token::Slot(number) => {
                 let placeholder = self.parsed.slots[*number].placeholder;
-                let value = match placeholder.is_of_piece() {
-                    true => placeholder.select_value(listed.index, &listed.piece).len(),
-                    false => FOLDER_BYTES,
+                let value = if placeholder.is_of_piece() {
+                    placeholder.select_value(listed.index, &listed.piece).len()
+                } else {
+                    FOLDER_BYTES
                 };
                 value
                     + if self.is_shell {
@@ -135,13 +143,7 @@ impl Template {
                         ARGUMENT_BYTES
                     }
             }
-        };
-        self.words
-            .iter()
-            .filter(|tokens| self.varies(tokens))
-            .flatten()
-            .map(measure_token)
-            .sum()
+        }
     }
 
     fn varies(&self, tokens: &[Token]) -> bool {
@@ -222,23 +224,25 @@ impl Template {
             placeholder => placeholder.select_value(listed.index, &listed.piece),
         };
         // Other values may be meant as options, or be negative numbers.
-        let position = slot.placeholder.source_position();
-        let exists = || {
-            slot.placeholder
-                .select_source(&listed.piece)
-                .as_path()
-                .symlink_metadata()
-                .is_ok()
-        };
-        let is_path =
-            || self.kind.is_file(position) || (self.kind.may_be_path(position) && exists());
         if slot.is_below_out {
             RawText(out_paths::remove_parent_steps(&value))
-        } else if slot.begins_word && value.starts_with(b"-") && is_path() {
+        } else if slot.begins_word && value.starts_with(b"-") && self.is_path(slot, listed) {
             RawText([b"./", &value[..]].concat())
         } else {
             RawText(value)
         }
+    }
+
+    fn is_path(&self, slot: Slot, listed: &ListedPiece) -> bool {
+        let position = slot.placeholder.source_position();
+        self.kind.is_file(position)
+            || (self.kind.may_be_path(position)
+                && slot
+                    .placeholder
+                    .select_source(&listed.piece)
+                    .as_path()
+                    .symlink_metadata()
+                    .is_ok())
     }
 }
 

@@ -172,9 +172,8 @@ impl Names {
     }
 
     fn collect_in(text: &ShellText, environment: Environment<'_>, scope: Scope) -> Self {
-        let is_folder = |number: &usize| !text.slots[*number].placeholder.is_of_piece();
         let own_folders = (0..text.slots.len())
-            .filter(is_folder)
+            .filter(|number| !text.slots[*number].placeholder.is_of_piece())
             .map(Atom::Slot)
             .collect();
         let mut collector = Collector {
@@ -242,27 +241,33 @@ impl Collector<'_> {
 
     /// Replaces the variables by their values.
     fn expand(&self, atoms: &[Atom]) -> Vec<Atom> {
-        let expand = |atom: &Atom| {
-            let Atom::Variable {
-                name,
-                default,
-                is_split,
-            } = atom
-            else {
-                return vec![atom.clone()];
-            };
-            let requote = |atom: Atom| match atom.byte() {
-                Some(byte) if *is_split && b" \t\n*?[]".contains(&byte) => Atom::Unquoted(byte),
-                Some(byte) if byte.is_ascii_whitespace() => Atom::Byte(byte),
-                _ => atom,
-            };
-            match self.look_up(name).filter(|value| !value.is_empty()) {
-                Some(value) if value.len() <= MAX_ATOMS => value.into_iter().map(requote).collect(),
-                None if !default.is_empty() => to_atoms(default),
-                _ => vec![Atom::Unknown],
-            }
+        atoms
+            .iter()
+            .flat_map(|atom| self.expand_atom(atom))
+            .collect()
+    }
+
+    fn expand_atom(&self, atom: &Atom) -> Vec<Atom> {
+        let Atom::Variable {
+            name,
+            default,
+            is_split,
+        } = atom
+        else {
+            return vec![atom.clone()];
         };
-        atoms.iter().flat_map(expand).collect()
+        match self.look_up(name).filter(|value| !value.is_empty()) {
+            Some(value) if value.len() <= MAX_ATOMS => value
+                .into_iter()
+                .map(|atom| match atom.byte() {
+                    Some(byte) if *is_split && b" \t\n*?[]".contains(&byte) => Atom::Unquoted(byte),
+                    Some(byte) if byte.is_ascii_whitespace() => Atom::Byte(byte),
+                    _ => atom,
+                })
+                .collect(),
+            None if !default.is_empty() => to_atoms(default),
+            _ => vec![Atom::Unknown],
+        }
     }
 
     fn assign(&mut self, word: &Word) {
@@ -373,7 +378,9 @@ impl Collector<'_> {
         };
         let target = target.unwrap_or(vec![Atom::Unknown]);
         // Programs such as `make` read the folder of a piece without naming anything in it.
-        if let Some(word) = argument.filter(|_| to_literal(&target).is_none()) {
+        if let Some(word) = argument
+            && to_literal(&target).is_none()
+        {
             self.add_name(word, &target, NameKind::Data(Usage::Read), false);
         }
         self.scope
@@ -392,7 +399,11 @@ impl Collector<'_> {
 
     /// Adds the text of `sh -c`, which is the first word. The others are its parameters.
     fn add_shell_code(&mut self, words: &[Word]) {
-        let code = to_literal(&words[0].atoms).filter(|_| self.nesting < MAX_NESTING);
+        let code = if self.nesting < MAX_NESTING {
+            to_literal(&words[0].atoms)
+        } else {
+            None
+        };
         let Some(text) = code.and_then(|code| ShellText::parse_plain(&code).ok()) else {
             return self.add_name(&words[0], &[Atom::Unknown], NameKind::Program, false);
         };

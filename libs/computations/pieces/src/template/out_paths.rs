@@ -37,9 +37,13 @@ impl OutPaths {
                 .chain(targets)
             {
                 let atoms = insert_variables(&word.atoms, &variables);
-                let is_out = |atom: &Atom| matches!(atom, Atom::Slot(at) if text.slots[*at].placeholder == Placeholder::Out);
-                let begins = (1..atoms.len())
-                    .filter(|at| is_out(&atoms[at - 1]) && atoms[*at].byte() == Some(b'/'));
+                let begins = (1..atoms.len()).filter(|at| {
+                    let Atom::Slot(slot) = &atoms[at - 1] else {
+                        return false;
+                    };
+                    text.slots[*slot].placeholder == Placeholder::Out
+                        && atoms[*at].byte() == Some(b'/')
+                });
                 for rest in begins.map(|at| &atoms[at - 1..]).collect::<Vec<_>>() {
                     let path = cut_path(rest);
                     let is_target = command
@@ -65,16 +69,17 @@ impl OutPaths {
                 }
             }
         }
-        let is_folder = |number: &usize| {
-            text.slots[*number].placeholder == Placeholder::Parallel(PathPart::Folder)
-        };
         if list_commands(&text.statements).any(|command| command.begins_with(&["rm", "mv", "find"]))
         {
             files.clear();
         }
         Self {
             paths,
-            folder_slots: (0..text.slots.len()).filter(is_folder).collect(),
+            folder_slots: (0..text.slots.len())
+                .filter(|number| {
+                    text.slots[*number].placeholder == Placeholder::Parallel(PathPart::Folder)
+                })
+                .collect(),
             files,
         }
     }
@@ -86,13 +91,19 @@ impl OutPaths {
 
     /// Returns these files for the values of a piece.
     pub fn list_files(&self, values: &[RawText]) -> Vec<RawText> {
-        let fill = |atom: &Atom| match atom {
-            Atom::Slot(number) => values[*number].0.clone(),
-            other => other.byte().into_iter().collect(),
-        };
         self.files
             .iter()
-            .map(|atoms| RawText(atoms.iter().flat_map(fill).collect()))
+            .map(|atoms| {
+                RawText(
+                    atoms
+                        .iter()
+                        .flat_map(|atom| match atom {
+                            Atom::Slot(number) => values[*number].0.clone(),
+                            other => other.byte().into_iter().collect(),
+                        })
+                        .collect(),
+                )
+            })
             .collect()
     }
 
@@ -112,10 +123,11 @@ impl OutPaths {
                 } else {
                     value.iter().rposition(|byte| *byte == b'/')
                 };
-                folder_end = end
-                    .filter(|_| at > 0)
-                    .map(|end| path.len() + end)
-                    .or(folder_end);
+                if at > 0
+                    && let Some(end) = end
+                {
+                    folder_end = Some(path.len() + end);
+                }
                 path.extend(value);
             }
             let written: Vec<u8> = atoms
@@ -149,38 +161,41 @@ fn is_file(path: &[Atom], is_target: bool, slots: &[Slot]) -> bool {
         .rsplit(|atom| atom.byte() == Some(b'/'))
         .next()
         .unwrap_or_default();
-    let has_extension = |atom: &Atom| match atom {
-        Atom::Slot(at) => matches!(
-            slots[*at].placeholder,
-            Placeholder::Name | Placeholder::Parallel(PathPart::Base)
-        ),
-        other => other.byte() == Some(b'.') && name.len() > 1,
-    };
     let is_pattern = path
         .iter()
         .any(|atom| atom.byte().is_some_and(|byte| b"*?[%".contains(&byte)));
-    !is_pattern && (is_target || name.iter().any(has_extension))
+    !is_pattern
+        && (is_target
+            || name.iter().any(|atom| match atom {
+                Atom::Slot(at) => matches!(
+                    slots[*at].placeholder,
+                    Placeholder::Name | Placeholder::Parallel(PathPart::Base)
+                ),
+                other => other.byte() == Some(b'.') && name.len() > 1,
+            }))
 }
 
 fn insert_variables(atoms: &[Atom], variables: &HashMap<String, Vec<Atom>>) -> Vec<Atom> {
     /// Longest value that is inserted. Variables that repeat each other would otherwise grow without limit.
     const MAX_ATOMS: usize = 4_096;
-    let insert = |atom: &Atom| match atom {
-        Atom::Variable { name, .. } => variables
-            .get(name)
-            .filter(|value| value.len() <= MAX_ATOMS)
-            .cloned()
-            .unwrap_or(vec![Atom::Unknown]),
-        other => vec![other.clone()],
-    };
-    atoms.iter().flat_map(insert).collect()
+    atoms
+        .iter()
+        .flat_map(|atom| match atom {
+            Atom::Variable { name, .. } => variables
+                .get(name)
+                .filter(|value| value.len() <= MAX_ATOMS)
+                .cloned()
+                .unwrap_or(vec![Atom::Unknown]),
+            other => vec![other.clone()],
+        })
+        .collect()
 }
 
 fn cut_path(atoms: &[Atom]) -> &[Atom] {
-    let is_end = |atom: &Atom| {
+    let end = atoms.iter().position(|atom| {
         *atom == Atom::Unknown || atom.byte().is_some_and(|byte| PATH_ENDS.contains(&byte))
-    };
-    &atoms[..atoms.iter().position(is_end).unwrap_or(atoms.len())]
+    });
+    &atoms[..end.unwrap_or(atoms.len())]
 }
 
 fn count_parent_steps(path: &[u8]) -> usize {

@@ -239,9 +239,11 @@ impl Vocabulary<'_> {
         let rest = &text[at..];
         // `{{.}}` belongs to a template of Go.
         let is_of_parallel = |name: &str| matches!(name, "." | "/" | "//" | "/.");
-        let is_doubled =
-            |name: &str| text[..at].ends_with(b"{") && rest.get(name.len() + 2) == Some(&b'}');
-        if read_name(rest).is_some_and(|name| is_of_parallel(name) && is_doubled(name)) {
+        if read_name(rest).is_some_and(|name| {
+            is_of_parallel(name)
+                && text[..at].ends_with(b"{")
+                && rest.get(name.len() + 2) == Some(&b'}')
+        }) {
             return Ok(None);
         }
         if let Some(name) = rest

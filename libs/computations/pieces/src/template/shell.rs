@@ -264,12 +264,11 @@ impl<'t> ShellReader<'t> {
         let (operator, mut redirection, is_of_bash) = found.expect("the caller has seen one");
         self.skip_blanks();
         let word = self.read_word(false, end)?;
-        let is_descriptor = |word: &Word| {
-            word.text()
-                .iter()
-                .all(|byte| byte.is_ascii_digit() || *byte == b'-')
-        };
-        if operator == ">&" && !is_descriptor(&word) {
+        let is_descriptor = word
+            .text()
+            .iter()
+            .all(|byte| byte.is_ascii_digit() || *byte == b'-');
+        if operator == ">&" && !is_descriptor {
             redirection = Some(Redirection::Write);
             self.found.require_bash(operator);
         }

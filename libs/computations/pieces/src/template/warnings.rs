@@ -35,12 +35,13 @@ impl Template {
                 "`{operator}` is passed to the program as an argument, because no shell runs; for pipes, use --shell"
             )
         });
-        let is_value = |atom: &Atom| match atom {
-            Atom::Slot(number) => self.parsed.slots[*number].placeholder == Placeholder::Value,
-            _ => false,
+        let is_only_value = if let [word] = &words[..]
+            && let [Atom::Slot(number)] = &word.atoms[..]
+        {
+            self.parsed.slots[*number].placeholder == Placeholder::Value
+        } else {
+            false
         };
-        let is_only_value =
-            matches!(&words[..], [word] if matches!(&word.atoms[..], [atom] if is_value(atom)));
         let listed = (is_only_value && self.kind == PieceKind::Lines).then(|| {
             "each line is taken as the name of one program; if each line is a whole command, use --commands instead of \
              a command"
@@ -51,11 +52,6 @@ impl Template {
             .find_map(|word| self.find_foreign_placeholder(word));
         let guessed = words.iter().find_map(|word| find_guessed_placeholder(word));
         let variable = words.iter().find_map(|word| find_replaced_variable(word));
-        let reads_arguments = |text: &[u8]| {
-            [b"\"$1", b"\"$@"]
-                .iter()
-                .any(|mark| memchr::memmem::find(text, *mark).is_some())
-        };
         let is_swallowed = !self.names_inner_shell()
             && self
                 .list_swallowed_values()
@@ -63,11 +59,11 @@ impl Template {
         let swallowed = is_swallowed.then(|| {
             "`sh -c TEXT` takes the value of the piece for $0, and not for $1; write `_ {}` after the text".to_owned()
         });
-        let reads_only_first = |(_, text): (usize, Vec<u8>)| {
-            let has = |mark: &str| memchr::memmem::find(&text, mark.as_bytes()).is_some();
-            has("$1") && !["@", "$*", "shift", "for ", "$2"].into_iter().any(has)
-        };
-        let unread = (self.names_inner_shell() && self.list_swallowed_values().any(reads_only_first)).then(|| {
+        let is_unread = self.names_inner_shell()
+            && self
+                .list_swallowed_values()
+                .any(|(_, text)| reads_only_first(&text));
+        let unread = is_unread.then(|| {
             "the text of `sh -c` reads only $1, which is the first piece of a batch; all are in \"$@\"".to_owned()
         });
         [
@@ -80,21 +76,12 @@ impl Template {
 
     /// Returns the warning about a loop over the pieces of a batch that continues after a failure.
     pub fn find_careless_loop(&self) -> Option<String> {
-        let is_loop = |command: &SimpleCommand| {
-            command.begins_with(&["for"]) && command.words.iter().any(|word| !word.slots.is_empty())
-        };
-        let has_loop = self.is_shell && list_commands(&self.parsed.statements).any(is_loop);
-        let stops = |command: &SimpleCommand| {
-            let is_strict =
-                |word: &Word| word.source.starts_with(b"-") && word.source.contains(&b'e');
-            match &command.words[..] {
-                [first, options @ ..] if first.is_one_of(&["set"]) => options
-                    .iter()
-                    .any(|word| is_strict(word) || word.is_one_of(&["errexit"])),
-                words => words.iter().any(|word| word.is_one_of(&["exit"])),
-            }
-        };
-        (has_loop && !list_commands(&self.parsed.statements).any(stops)).then(|| {
+        let has_loop = self.is_shell
+            && list_commands(&self.parsed.statements).any(|command| {
+                command.begins_with(&["for"])
+                    && command.words.iter().any(|word| !word.slots.is_empty())
+            });
+        (has_loop && !list_commands(&self.parsed.statements).any(stops_on_failure)).then(|| {
             "only the last exit code of the loop counts, so a failure for an earlier piece of the batch goes \
              unnoticed; begin the text with `set -e;`, or add `|| exit` to its commands"
                 .to_owned()
@@ -103,9 +90,10 @@ impl Template {
 
     /// Finds an argument that is a placeholder of GNU parallel, and text here.
     fn find_foreign_placeholder(&self, word: &Word) -> Option<String> {
-        let text = String::from_utf8(word.text())
-            .ok()
-            .filter(|_| word.slots.is_empty())?;
+        if !word.slots.is_empty() {
+            return None;
+        }
+        let text = String::from_utf8(word.text()).ok()?;
         let inner = text.strip_prefix('{')?.strip_suffix('}')?;
         let number = inner.trim_end_matches(['.', '/']);
         let is_column = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
@@ -124,6 +112,28 @@ impl Template {
     }
 }
 
+fn reads_arguments(text: &[u8]) -> bool {
+    [b"\"$1", b"\"$@"]
+        .iter()
+        .any(|mark| memchr::memmem::find(text, *mark).is_some())
+}
+
+fn reads_only_first(text: &[u8]) -> bool {
+    let has = |mark: &str| memchr::memmem::find(text, mark.as_bytes()).is_some();
+    has("$1") && !["@", "$*", "shift", "for ", "$2"].into_iter().any(has)
+}
+
+/// Returns whether `command` can end the shell after a failure.
+fn stops_on_failure(command: &SimpleCommand) -> bool {
+    match &command.words[..] {
+        [first, options @ ..] if first.is_one_of(&["set"]) => options.iter().any(|word| {
+            let is_strict = word.source.starts_with(b"-") && word.source.contains(&b'e');
+            is_strict || word.is_one_of(&["errexit"])
+        }),
+        words => words.iter().any(|word| word.is_one_of(&["exit"])),
+    }
+}
+
 /// Finds a placeholder in inline code that also has a variable of its name, as in Python's `f"{name}"`.
 fn find_replaced_variable(word: &Word) -> Option<String> {
     let source = String::from_utf8_lossy(&word.source);
@@ -132,17 +142,17 @@ fn find_replaced_variable(word: &Word) -> Option<String> {
     let has_format = ["f\"", "f'", ".format("]
         .iter()
         .any(|mark| text.contains(mark));
-    let is_variable = |name: &str| {
-        text.split(|c: char| !c.is_alphanumeric() && c != '_')
-            .any(|part| part == name)
-    };
-    let is_replaced = |name: &str| {
-        source.matches(&format!("{{{name}}}")).count()
-            > source.matches(&format!("{{{{{name}}}}}")).count()
-    };
-    let name = NAMES
-        .into_iter()
-        .find(|name| is_code && has_format && is_variable(name) && is_replaced(name))?;
+    if !is_code || !has_format {
+        return None;
+    }
+    let name = NAMES.into_iter().find(|&name| {
+        let is_variable = text
+            .split(|c: char| !c.is_alphanumeric() && c != '_')
+            .any(|part| part == name);
+        let is_replaced = source.matches(&format!("{{{name}}}")).count()
+            > source.matches(&format!("{{{{{name}}}}}")).count();
+        is_variable && is_replaced
+    })?;
     Some(format!(
         "Marea replaces {{{name}}} in the code; for the variable of that name, write {{{{{name}}}}}"
     ))

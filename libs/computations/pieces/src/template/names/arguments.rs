@@ -106,8 +106,39 @@ pub(super) enum Role {
 /// Returns the purpose of each word.
 pub(super) fn assign_roles(words: &[Word]) -> Vec<Role> {
     let program = words[0].file_name();
+    let mut roles: Vec<Role> = [Role::Name(NameKind::Program)]
+        .into_iter()
+        .chain(
+            words[1..]
+                .iter()
+                .map(|word| find_usual_role(word, &program, words)),
+        )
+        .collect();
+    if matches!(program.as_str(), "echo" | "printf") {
+        return roles;
+    }
+    if let Some(code) = find_shell_code(words) {
+        roles[code] = Role::ShellCode;
+        return roles;
+    }
+    let found = words.iter().enumerate().find_map(|(at, word)| {
+        // An `R` among the arguments is more often a letter.
+        let name = Some(word.file_name())
+            .filter(|name| word.slots.is_empty() && (at == 0 || name != "R"))?;
+        Some((at, Language::of_interpreter(&name)?))
+    });
+    if let Some((interpreter, language)) = found
+        && let Some((at, kind)) = find_code(&words[interpreter + 1..], language)
+    {
+        roles[interpreter + 1 + at] = Role::Name(kind);
+    }
+    roles
+}
+
+/// Returns the role of the argument `word` in the command `words`, unless it is code.
+fn find_usual_role(word: &Word, program: &str, words: &[Word]) -> Role {
     let has_option = |option| words.iter().any(|word| word.is_one_of(&[option]));
-    let usual = |word: &Word| match program.as_str() {
+    match program {
         "rm" | "rmdir" | "case" | "unset" | "set" | "trap" => Role::Ignored,
         "tee" if has_option("-a") || has_option("--append") => {
             Role::Name(NameKind::Data(Usage::Append))
@@ -128,30 +159,7 @@ pub(super) fn assign_roles(words: &[Word]) -> Vec<Role> {
             also: &[NameKind::Importer],
         },
         _ => Role::Argument { also: &[] },
-    };
-    let mut roles: Vec<Role> = [Role::Name(NameKind::Program)]
-        .into_iter()
-        .chain(words[1..].iter().map(usual))
-        .collect();
-    if matches!(program.as_str(), "echo" | "printf") {
-        return roles;
     }
-    if let Some(code) = find_shell_code(words) {
-        roles[code] = Role::ShellCode;
-        return roles;
-    }
-    let find_language = |(at, word): (usize, &Word)| {
-        // An `R` among the arguments is more often a letter.
-        let name = Some(word.file_name())
-            .filter(|name| word.slots.is_empty() && (at == 0 || name != "R"))?;
-        Some((at, Language::of_interpreter(&name)?))
-    };
-    if let Some((interpreter, language)) = words.iter().enumerate().find_map(find_language)
-        && let Some((at, kind)) = find_code(&words[interpreter + 1..], language)
-    {
-        roles[interpreter + 1 + at] = Role::Name(kind);
-    }
-    roles
 }
 
 /// Finds the script, module or code among the arguments of an interpreter.
@@ -219,9 +227,11 @@ pub(super) fn split_at_blanks(word: &Word) -> Vec<Word> {
 /// Makes the here-document of an interpreter without a script its argument, as after `-c`.
 pub(super) fn insert_document(words: &mut Vec<Word>, document: Option<&[u8]>) {
     let Some(document) = document else { return };
-    let find_language =
-        |(at, word): (usize, &Word)| Some((at, Language::of_interpreter(&word.file_name())?));
-    let Some((at, language)) = words.iter().enumerate().find_map(find_language) else {
+    let found = words
+        .iter()
+        .enumerate()
+        .find_map(|(at, word)| Some((at, Language::of_interpreter(&word.file_name())?)));
+    let Some((at, language)) = found else {
         return;
     };
     if find_code(&words[at + 1..], language).is_none() {
@@ -264,18 +274,17 @@ pub(super) fn split_fragments(atoms: &[Atom]) -> Vec<Fragment<'_>> {
     };
     // In code, only texts that look like the names of files count.
     let is_code = atoms.iter().any(|atom| is_one_of(atom, b"\"'() \t\n;"));
-    let is_name = |part: &&[Atom]| {
-        let has_letter = part
-            .iter()
-            .any(|atom| atom.byte().is_none_or(|byte| byte.is_ascii_alphanumeric()));
-        has_letter
-            && part.len() < atoms.len()
-            && (!is_code || part.iter().any(|atom| is_one_of(atom, b"./")))
-    };
     let parts = atoms
         .split(|atom| is_one_of(atom, SEPARATORS))
         .chain(after_option)
-        .filter(is_name);
+        .filter(|part| {
+            let has_letter = part
+                .iter()
+                .any(|atom| atom.byte().is_none_or(|byte| byte.is_ascii_alphanumeric()));
+            has_letter
+                && part.len() < atoms.len()
+                && (!is_code || part.iter().any(|atom| is_one_of(atom, b"./")))
+        });
     let parts = parts.filter(|part| {
         Some(*part) != after_equals && !part.first().is_some_and(|a| is_one_of(a, b"-"))
     });

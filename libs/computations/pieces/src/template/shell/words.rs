@@ -315,12 +315,11 @@ impl ShellReader<'_> {
                 self.read_part(quoting, false, &mut vec![])?;
             }
         }
-        let is_text = |text: &[u8]| !text.iter().any(|byte| b"$`{\"'\\".contains(byte));
         Ok(match &self.text[operator..self.at.min(self.text.len())] {
             b"%/*}" if name == "0" || name == "BASH_SOURCE" => Atom::variable(SCRIPT_FOLDER),
             _ if !is_plain || operator != begin + name.len() => Atom::Unknown,
             b"}" => Atom::variable(&name),
-            [b':', b'-' | b'=', default @ .., b'}'] if is_text(default) => Atom::Variable {
+            [b':', b'-' | b'=', default @ .., b'}'] if is_plain_text(default) => Atom::Variable {
                 name,
                 default: default.to_vec(),
                 is_split: false,
@@ -363,4 +362,9 @@ impl ShellReader<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns whether `text` has no expansions, quotes or backslashes.
+fn is_plain_text(text: &[u8]) -> bool {
+    !text.iter().any(|byte| b"$`{\"'\\".contains(byte))
 }

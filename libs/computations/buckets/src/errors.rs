@@ -42,9 +42,8 @@ pub(crate) struct Explanation {
 pub(crate) fn explain_error(error: &Error, bucket: &Bucket) -> Explanation {
     let text = error.to_string();
     let between = |from: &str, to: &str| Some(text.split_once(from)?.1.split_once(to)?.0);
-    let is_code = |code: &&str| code.len() < 64 && code.chars().all(|c| c.is_ascii_alphanumeric());
     let code = between("<Code>", "</Code>")
-        .filter(is_code)
+        .filter(|code| code.len() < 64 && code.chars().all(|c| c.is_ascii_alphanumeric()))
         .unwrap_or_default();
     let detail = if code.is_empty() {
         String::new()
@@ -77,18 +76,21 @@ pub(crate) fn explain_error(error: &Error, bucket: &Bucket) -> Explanation {
             "set AWS_REGION",
         ),
         (Error::NotFound { .. }, _) => (Reach::Request, "it does not exist".to_owned(), ""),
-        _ if matches!(status, Some("403 Forbidden" | "401 Unauthorized")) => match bucket.has_key {
-            true => (
-                Reach::Request,
-                format!("{server} refuses this key{detail}"),
-                "",
-            ),
-            false => (
-                Reach::Request,
-                format!("{server} refuses requests without a key"),
-                KEY_HINT,
-            ),
-        },
+        _ if matches!(status, Some("403 Forbidden" | "401 Unauthorized")) => {
+            if bucket.has_key {
+                (
+                    Reach::Request,
+                    format!("{server} refuses this key{detail}"),
+                    "",
+                )
+            } else {
+                (
+                    Reach::Request,
+                    format!("{server} refuses requests without a key"),
+                    KEY_HINT,
+                )
+            }
+        }
         _ if is_busy || matches!(code, "InternalError" | "RequestTimeout" | "SlowDown") => (
             Reach::Moment,
             format!(

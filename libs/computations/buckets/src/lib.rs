@@ -204,9 +204,10 @@ pub fn check_endpoint(url: &str) -> Result<(), String> {
         .strip_prefix("https://")
         .or_else(|| url.strip_prefix("http://"))
         .unwrap_or_default();
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._:/[]".contains(c);
     let is_valid = rest.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '[')
-        && rest.chars().all(is_plain);
+        && rest
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-._:/[]".contains(c));
     is_valid.then_some(()).ok_or_else(|| {
         "expected an address such as https://s3.example.org, without a login".to_owned()
     })

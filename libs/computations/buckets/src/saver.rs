@@ -178,16 +178,18 @@ impl Upload {
 
     /// Returns true if the object has the content afterwards.
     async fn replace_if_allowed(&mut self) -> object_store::Result<bool> {
-        let head = || {
-            self.bucket.store.get_opts(
-                &self.key,
-                GetOptions {
-                    head: true,
-                    ..GetOptions::default()
-                },
-            )
-        };
-        let existing = match Attempts::new().repeat(&self.bucket, head).await {
+        let head = Attempts::new()
+            .repeat(&self.bucket, || {
+                self.bucket.store.get_opts(
+                    &self.key,
+                    GetOptions {
+                        head: true,
+                        ..GetOptions::default()
+                    },
+                )
+            })
+            .await;
+        let existing = match head {
             Ok(existing) => existing,
             // Without the permission to list, AWS denies a missing key.
             Err(Error::NotFound { .. } | Error::PermissionDenied { .. }) => {
@@ -220,11 +222,13 @@ impl Upload {
 
     async fn has_same_content(&self, version: &ObjectVersion) -> object_store::Result<bool> {
         let mut hash = Box::new(Xxh3Default::new());
-        let add = |part: &[u8]| {
-            hash.update(part);
-            Ok(())
-        };
-        let read = self.bucket.read_object(&self.key, version, add).await?;
+        let read = self
+            .bucket
+            .read_object(&self.key, version, |part: &[u8]| {
+                hash.update(part);
+                Ok(())
+            })
+            .await?;
         Ok(matches!(read, Ok(true)) && hash.digest128() == self.hash)
     }
 
@@ -278,17 +282,16 @@ impl Upload {
         let id = &Attempts::new()
             .repeat(bucket, || store.create_multipart_opts(key, options.clone()))
             .await?;
-        let send_part = |number| {
-            let part = read_part();
-            async move {
-                let part = part?;
-                Attempts::for_transfer()
-                    .upload(bucket, || store.put_part(key, id, number, part.clone()))
-                    .await
-            }
-        };
         let parts = stream::iter(0..bytes.div_ceil(part_bytes) as usize)
-            .map(send_part)
+            .map(|number| {
+                let part = read_part();
+                async move {
+                    let part = part?;
+                    Attempts::for_transfer()
+                        .upload(bucket, || store.put_part(key, id, number, part.clone()))
+                        .await
+                }
+            })
             .buffered(MAX_REQUESTS);
         let complete = async {
             let parts: Vec<_> = parts.try_collect().await?;

@@ -47,14 +47,13 @@ impl HttpService for Transport {
         if request.method() == "PUT" {
             let limit = MAX_SILENCE
                 + Duration::from_secs(request.body().content_length() as u64 / MIN_UPLOAD_RATE);
-            let late = |_| {
+            let sent = async { read_whole(self.writer.execute(request).await?).await };
+            let response = tokio::time::timeout(limit, sent).await.map_err(|_| {
                 HttpError::new(
                     HttpErrorKind::Timeout,
                     std::io::Error::from(std::io::ErrorKind::TimedOut),
                 )
-            };
-            let sent = async { read_whole(self.writer.execute(request).await?).await };
-            let response = tokio::time::timeout(limit, sent).await.map_err(late)??;
+            })??;
             return Ok(response.map(Into::into));
         }
         let response = self.reader.execute(request.clone()).await?;

@@ -101,10 +101,9 @@ pub(crate) fn find_image_problem(image: &str) -> Option<Problem> {
 
 /// Returns the problem of an environment variable.
 pub fn find_variable_problem(name: &str, value: &str) -> Option<Problem> {
-    let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let message = if name.is_empty()
         || name.starts_with(|c: char| c.is_ascii_digit())
-        || !name.chars().all(is_name)
+        || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
     {
         format!(
             "`{name}` is not the name of a variable; expected letters, digits and `_`, not beginning with a digit"
@@ -153,9 +152,10 @@ fn find_input_problems(inputs: &[InputFile]) -> Vec<Problem> {
 
 /// Returns true if a file in a ConfigMap can have this name.
 fn is_file_name(name: &str) -> bool {
-    let inner = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     (1..=253).contains(&name.len())
-        && name.chars().all(inner)
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
         && name != "."
         && !name.starts_with("..")
 }

@@ -31,20 +31,18 @@ pub fn read_manifests(files: &[SourceFile]) -> Option<Computation> {
 
 /// Changes workers without the annotation [`COMPUTATION`], as stored tasks may have them, to today's form.
 fn upgrade_workers(objects: &mut [Value]) {
-    let is_old = |object: &&mut Value| {
+    let Some(worker) = objects.iter_mut().find(|object| {
         object["kind"] == "Deployment" && object["metadata"]["annotations"][COMPUTATION].is_null()
-    };
-    let Some(worker) = objects.iter_mut().find(is_old) else {
+    }) else {
         return;
     };
-    let is_map = |value: &Value| value.is_object() || value.is_null();
     if ![
         &worker["spec"],
         &worker["metadata"],
         &worker["metadata"]["annotations"],
     ]
     .into_iter()
-    .all(is_map)
+    .all(|value| value.is_object() || value.is_null())
     {
         return;
     }
@@ -160,12 +158,11 @@ impl ManifestReader<'_> {
 
     /// Returns the object whose name ends with a hyphen and the role.
     fn find(&self, role: &str) -> Option<&Value> {
-        let has_role = |object: &&Value| {
+        self.objects.iter().find(|object| {
             let name = object["metadata"]["name"].as_str();
             name.and_then(|name| name.rsplit_once('-'))
                 .is_some_and(|(_, end)| end == role)
-        };
-        self.objects.iter().find(has_role)
+        })
     }
 
     fn read_part(&self, role: &str, default_image: &str) -> Option<Part> {

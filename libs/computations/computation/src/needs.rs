@@ -25,13 +25,12 @@ impl Computation {
             return self;
         }
         let needs: BTreeSet<TaskServer> = offered.into_iter().chain(DEFAULT_NEEDS).collect();
-        let may_stay = |unchanged: &BTreeSet<TaskServer>| {
+        let unchanged = self.find_unchanged_needs(last).filter(|unchanged| {
             unchanged.is_subset(&needs)
                 && DEFAULT_NEEDS
                     .iter()
                     .all(|server| unchanged.contains(server))
-        };
-        let unchanged = self.find_unchanged_needs(last).filter(may_stay);
+        });
         Self {
             needs: Some(unchanged.unwrap_or(needs)),
             ..self

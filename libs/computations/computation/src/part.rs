@@ -50,20 +50,19 @@ pub(crate) struct PartContainers {
 /// Returns a message if a quotation mark is not closed.
 pub fn split_arguments(text: &str) -> Result<Vec<String>, String> {
     // No argument can contain a zero byte, so that can stand in for the sign.
-    let restore = |word: String| {
-        if text.contains('\0') {
-            word
-        } else {
-            word.replace('\0', "#")
-        }
-    };
     serde_json::from_str(text)
         .ok()
         .or_else(|| {
             Some(
                 shlex::split(&text.replace('#', "\0"))?
                     .into_iter()
-                    .map(restore)
+                    .map(|word| {
+                        if text.contains('\0') {
+                            word
+                        } else {
+                            word.replace('\0', "#")
+                        }
+                    })
                     .collect(),
             )
         })
@@ -87,27 +86,30 @@ pub(crate) fn read_parts(
         ("work", &computation.work),
         ("join", &computation.join),
     ];
-    let uses_default =
-        |(_, part): &(&str, &Part)| !matches!(part, Part::Container(own) if !own.image.is_empty());
-    if parts.iter().any(uses_default) {
+    if parts
+        .iter()
+        .any(|(_, part)| !matches!(part, Part::Container(own) if !own.image.is_empty()))
+    {
         problems.extend(
             check::find_image_problem(&computation.image).map(|problem| problem.at("image")),
         );
     }
-    let mut read = |(field, part): (&str, &Part)| match part.read_container(&computation.image) {
-        Ok(container) => Some(container),
-        Err(problem) => {
-            let place = if problem.field.is_empty() {
-                field.to_owned()
-            } else {
-                format!("{field}.{}", problem.field)
-            };
-            problems.push(problem.at(place));
-            None
-        }
-    };
     // All parts are read, so that the problems of each are reported.
-    let [split, work, join] = parts.map(&mut read);
+    let [split, work, join] =
+        parts.map(
+            |(field, part)| match part.read_container(&computation.image) {
+                Ok(container) => Some(container),
+                Err(problem) => {
+                    let place = if problem.field.is_empty() {
+                        field.to_owned()
+                    } else {
+                        format!("{field}.{}", problem.field)
+                    };
+                    problems.push(problem.at(place));
+                    None
+                }
+            },
+        );
     Some(PartContainers {
         split: split?,
         work: work?,

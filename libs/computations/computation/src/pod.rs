@@ -145,16 +145,15 @@ fn write_start(start: &str) -> String {
 
 /// Returns a map as YAML, with this number of spaces in front of each line.
 pub(crate) fn write_lines(map: &Value, indent: usize) -> String {
-    let indent_line = |line: &str| {
-        if line.is_empty() {
-            "\n".to_owned()
-        } else {
-            format!("{:indent$}{line}\n", "")
-        }
-    };
     to_yaml(map)
         .split_terminator('\n')
-        .map(indent_line)
+        .map(|line| {
+            if line.is_empty() {
+                "\n".to_owned()
+            } else {
+                format!("{:indent$}{line}\n", "")
+            }
+        })
         .collect()
 }
 

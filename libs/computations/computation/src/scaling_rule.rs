@@ -76,15 +76,24 @@ data:
 
 /// Returns the ConfigMap with one rule per size of runners, as a further document.
 pub(crate) fn write_demand_rules(name: &TaskName, workers: Workers, sizes: u8) -> String {
-    let write_rule = |size: u8| {
-        let workload = name_workers(name, size);
-        let queue = name_demand_queue(size);
-        let max = workers.max();
-        let rule = if size == 0 { name.as_str() } else { &workload };
-        // The first workers start together with the coordinator, and must stay until it has created their queue.
-        let missing = if size == 0 { "" } else { " when_empty: 0," };
-        format!(
-            "      - name: {rule}
+    let rules: String = (0..sizes)
+        .map(|size| write_demand_rule(name, workers, size))
+        .collect();
+    format!(
+        "---\n# Scaling rules: as many workers as the coordinator asks for. Only idle ones end.\n{}\n{rules}",
+        write_rules_head(name)
+    )
+}
+
+fn write_demand_rule(name: &TaskName, workers: Workers, size: u8) -> String {
+    let workload = name_workers(name, size);
+    let queue = name_demand_queue(size);
+    let max = workers.max();
+    let rule = if size == 0 { name.as_str() } else { &workload };
+    // The first workers start together with the coordinator, and must stay until it has created their queue.
+    let missing = if size == 0 { "" } else { " when_empty: 0," };
+    format!(
+        "      - name: {rule}
         workload: {{name: {workload}}}
         replicas: {{min: 0, max: {max}}}
         metrics:
@@ -96,12 +105,6 @@ pub(crate) fn write_demand_rules(name: &TaskName, workers: Workers, sizes: u8) -
         busy: {{source: marea-$(TASK_ID), vhost: marea-$(TASK_ID), queue: {IDLE_QUEUE}, pods: idle_bindings,
                wait_at_most: 365d}}
 "
-        )
-    };
-    let rules: String = (0..sizes).map(write_rule).collect();
-    format!(
-        "---\n# Scaling rules: as many workers as the coordinator asks for. Only idle ones end.\n{}\n{rules}",
-        write_rules_head(name)
     )
 }
 
@@ -141,9 +144,10 @@ pub(crate) fn write_scaling_annotations(computation: &Computation) -> String {
     let workers = computation.workers;
     let mut text = String::new();
     if !computation.list_needs().contains(&TaskServer::Rabbitmq) {
-        let _ = match workers.min() == workers.max() {
-            true => writeln!(text, "    {AUTOSCALE}: \"false\""),
-            false => writeln!(text, "    {MAX_REPLICAS}: \"{}\"", workers.max()),
+        let _ = if workers.min() == workers.max() {
+            writeln!(text, "    {AUTOSCALE}: \"false\"")
+        } else {
+            writeln!(text, "    {MAX_REPLICAS}: \"{}\"", workers.max())
         };
     }
     text

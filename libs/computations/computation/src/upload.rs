@@ -198,10 +198,11 @@ impl FileUpload {
         }
         let mut seen = HashSet::new();
         for file in &self.files {
-            let twice =
-                || (!seen.insert((&file.path, file.role))).then(|| "is listed twice".to_owned());
-            if let Some(fault) = file.find_fault().or_else(twice) {
+            if let Some(fault) = file.find_fault() {
                 return Some(format!("`{}` {fault}", file.path));
+            }
+            if !seen.insert((&file.path, file.role)) {
+                return Some(format!("`{}` is listed twice", file.path));
             }
         }
         let count = |role| self.select(role).count();

@@ -38,57 +38,54 @@ pub const SERVER_VARIABLES: [&str; 27] = [
 /// Returns a warning for each setting that replaces a variable of the task's servers.
 pub fn find_setting_warnings(computation: &Computation) -> Vec<Problem> {
     // S3 libraries read further variables, such as AWS_SESSION_TOKEN, together with the task's key.
-    let is_taken =
-        |name: &&String| SERVER_VARIABLES.contains(&name.as_str()) || name.starts_with("AWS_");
-    let replaced = computation.set.keys().filter(is_taken);
-    let warn = |name: &String| {
-        let message = format!(
-            "this replaces the variable by which the programs reach the task's own server; choose another name, such \
-             as MY_{name}, and remember that everybody who may read the task sees its value"
-        );
-        Problem::warning("variable", message).at(format!("set.{name}"))
-    };
-    replaced.map(warn).collect()
+    let replaced = computation
+        .set
+        .keys()
+        .filter(|name| SERVER_VARIABLES.contains(&name.as_str()) || name.starts_with("AWS_"));
+    replaced
+        .map(|name| warn_about_replaced_variable(name))
+        .collect()
+}
+
+fn warn_about_replaced_variable(name: &str) -> Problem {
+    let message = format!(
+        "this replaces the variable by which the programs reach the task's own server; choose another name, such \
+         as MY_{name}, and remember that everybody who may read the task sees its value"
+    );
+    Problem::warning("variable", message).at(format!("set.{name}"))
 }
 
 /// Returns warnings about shell syntax in the arguments of a part, which no shell reads.
 pub fn find_argument_warnings(text: &str) -> Vec<String> {
     let words = split_arguments(text).unwrap_or_default();
-    let operator = find_unquoted_operator(text).filter(|_| !text.trim_start().starts_with('[')).map(|operator| {
-        format!("no shell runs, so `{operator}` is passed to the program as text; to use a shell, write sh -c '...'")
-    });
+    let is_json = text.trim_start().starts_with('[');
+    let mut warnings = vec![];
+    if !is_json && let Some(operator) = find_unquoted_operator(text) {
+        warnings.push(format!(
+            "no shell runs, so `{operator}` is passed to the program as text; to use a shell, write sh -c '...'"
+        ));
+    }
     let has_shell = words
         .windows(2)
         .any(|pair| pair[0].ends_with("sh") && pair[1].starts_with('-') && pair[1].ends_with('c'));
-    let variable = words
-        .iter()
-        .filter(|_| !has_shell)
-        .find_map(|word| find_variable(word));
-    let variable = variable.map(|name| {
-        format!("no shell runs, so ${name} stays as it is; for its value, write $({name})")
-    });
-    let has_lost_backslash = |pair: &&[u8]| {
+    if !has_shell && let Some(name) = words.iter().find_map(|word| find_variable(word)) {
+        warnings.push(format!(
+            "no shell runs, so ${name} stays as it is; for its value, write $({name})"
+        ));
+    }
+    let lost_backslash = text.as_bytes().windows(2).find(|pair| {
         let is_kept = words
             .iter()
             .any(|word| word.as_bytes().windows(2).any(|kept| kept == *pair));
         pair[0] == b'\\' && (pair[1].is_ascii_alphanumeric() || pair[1] == b'.') && !is_kept
-    };
-    let backslash = text
-        .as_bytes()
-        .windows(2)
-        .find(has_lost_backslash)
-        .filter(|_| !text.trim_start().starts_with('['));
-    let backslash = backslash.map(|pair| {
-        format!(
+    });
+    if !is_json && let Some(pair) = lost_backslash {
+        warnings.push(format!(
             "the backslash of `{}` is removed, as in a shell; put that argument in quotes",
             String::from_utf8_lossy(pair)
-        )
-    });
-    operator
-        .into_iter()
-        .chain(variable)
-        .chain(backslash)
-        .collect()
+        ));
+    }
+    warnings
 }
 
 fn find_unquoted_operator(text: &str) -> Option<&str> {

@@ -108,18 +108,11 @@ impl RunStore {
 
     /// Returns the deaths during a start.
     pub async fn list_deaths(&self, start: Start) -> io::Result<Vec<Death>> {
-        let parse = |name: &str| {
-            let (mark, cause) = name.split_once('.')?;
-            Some(Death {
-                mark: mark.parse().ok()?,
-                cause: CAUSES.iter().find(|(_, name)| *name == cause)?.0,
-            })
-        };
         let mut deaths = HashMap::<(Step, u64), Death>::new();
         let objects = self.0.list("deaths").await?;
         for death in objects
             .iter()
-            .filter_map(|object| parse(&object.name))
+            .filter_map(|object| parse_death(&object.name))
             .filter(|death| death.mark.start == start)
         {
             let known = deaths
@@ -129,4 +122,12 @@ impl RunStore {
         }
         Ok(deaths.into_values().collect())
     }
+}
+
+fn parse_death(name: &str) -> Option<Death> {
+    let (mark, cause) = name.split_once('.')?;
+    Some(Death {
+        mark: mark.parse().ok()?,
+        cause: CAUSES.iter().find(|(_, name)| *name == cause)?.0,
+    })
 }

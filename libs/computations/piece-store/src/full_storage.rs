@@ -49,9 +49,10 @@ impl HttpService for FullStorageClient {
 /// Converts the error of a write.
 pub(crate) fn convert_write_error(error: object_store::Error) -> io::Error {
     let text = error.to_string();
-    match text.contains(STORAGE_FULL) || text.contains(QUOTA_CODE) {
-        true => io::Error::new(io::ErrorKind::StorageFull, STORAGE_FULL),
-        false => error.into(),
+    if text.contains(STORAGE_FULL) || text.contains(QUOTA_CODE) {
+        io::Error::new(io::ErrorKind::StorageFull, STORAGE_FULL)
+    } else {
+        error.into()
     }
 }
 

@@ -106,14 +106,13 @@ impl RemoteData {
                 return Ok(None);
             };
             ahead.upcoming.drain(..at);
-            let fetch = async |span| {
-                self.store
-                    .read_extent(span)
-                    .await
-                    .map(|content| (span, content))
-            };
             let fetching = stream::iter(ahead.take_spans())
-                .map(fetch)
+                .map(async |span| {
+                    self.store
+                        .read_extent(span)
+                        .await
+                        .map(|content| (span, content))
+                })
                 .buffer_unordered(MAX_REQUESTS);
             ahead.fetched = self.runtime.block_on(fetching.try_collect())?;
         }
@@ -162,11 +161,10 @@ impl RunData for RemoteData {
         &self,
         first: u32,
     ) -> Box<dyn Iterator<Item = pieces::Result<PieceState>> + '_> {
-        let numbers = move |state: &RunState| first / CHUNK_PIECES..state.count_chunks();
-        let chunks = self
-            .state
-            .iter()
-            .flat_map(move |state| numbers(state).map(|number| self.read_chunk(state, number)));
+        let chunks = self.state.iter().flat_map(move |state| {
+            let numbers = first / CHUNK_PIECES..state.count_chunks();
+            numbers.map(|number| self.read_chunk(state, number))
+        });
         Box::new(chunks.flat_map(move |chunk| {
             match chunk {
                 Ok(pieces) => pieces

@@ -300,12 +300,11 @@ impl RunStore {
             .into_iter()
             .map(|object| object.name);
         let names: Vec<String> = names.filter(|name| !known.contains(name)).collect();
-        let read = async |name: String| {
-            let report = self.get_value(&format!("inbox/{name}")).await?;
-            io::Result::Ok(report.map(|report| (name, report)))
-        };
         let reports: Vec<_> = stream::iter(names)
-            .map(read)
+            .map(async |name: String| {
+                let report = self.get_value(&format!("inbox/{name}")).await?;
+                io::Result::Ok(report.map(|report| (name, report)))
+            })
             .buffered(MAX_REQUESTS)
             .try_collect()
             .await?;

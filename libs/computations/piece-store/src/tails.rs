@@ -32,28 +32,31 @@ impl RunStore {
         start: Start,
         wanted: Option<u32>,
     ) -> io::Result<Vec<PieceTail>> {
-        let is_wanted = |name: &str| {
-            let (index, pieces) = name.strip_prefix(&format!("{start}-"))?.split_once('-')?;
-            let tail = PieceTail {
-                index: index.parse().ok()?,
-                pieces: pieces.parse().ok()?,
-                ..PieceTail::default()
-            };
-            Some(wanted.is_none_or(|wanted| tail.covers(wanted)))
-        };
         let mut objects = self.0.list("live").await?;
         // A killed worker leaves its tail behind.
         objects.sort_unstable_by_key(|object| std::cmp::Reverse(object.modified));
         let names = objects
             .into_iter()
             .map(|object| object.name)
-            .filter(|name| is_wanted(name) == Some(true));
-        let read = async |name: String| self.get_value(&format!("live/{name}")).await;
+            .filter(|name| {
+                parse_tail_name(name, start)
+                    .is_some_and(|tail| wanted.is_none_or(|wanted| tail.covers(wanted)))
+            });
         let tails: Vec<_> = stream::iter(names.take(MAX_TAILS))
-            .map(read)
+            .map(async |name: String| self.get_value(&format!("live/{name}")).await)
             .buffered(MAX_REQUESTS)
             .try_collect()
             .await?;
         Ok(tails.into_iter().flatten().collect())
     }
+}
+
+/// Returns the pieces that the name of a stored tail stands for, if it belongs to `start`.
+fn parse_tail_name(name: &str, start: Start) -> Option<PieceTail> {
+    let (index, pieces) = name.strip_prefix(&format!("{start}-"))?.split_once('-')?;
+    Some(PieceTail {
+        index: index.parse().ok()?,
+        pieces: pieces.parse().ok()?,
+        ..PieceTail::default()
+    })
 }

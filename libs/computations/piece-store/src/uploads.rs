@@ -139,10 +139,10 @@ impl UploadStore {
             .filter(|name| !sizes.contains_key(**name))
             .map(|name| (*name).to_owned())
             .collect();
-        let is_unused = |list: &&ListedObject| {
-            list.name != id && !uses.iter().any(|used| used.upload == list.name)
-        };
-        let unused: Vec<_> = lists.iter().filter(is_unused).collect();
+        let unused: Vec<_> = lists
+            .iter()
+            .filter(|list| list.name != id && !uses.iter().any(|used| used.upload == list.name))
+            .collect();
         if unused.len() >= MAX_UNUSED {
             let message = format!(
                 "the tenant has {MAX_UNUSED} uploads that no task uses; they are deleted after a day"
@@ -188,19 +188,18 @@ impl UploadStore {
     }
 
     async fn list_uses(&self) -> io::Result<Vec<UploadUse>> {
-        let parse = |object: ListedObject| {
-            let (task, upload) = object.name.split_once('/')?;
-            Some(UploadUse {
-                task: task.to_owned(),
-                upload: upload.to_owned(),
-            })
-        };
         Ok(self
             .0
             .list("uses")
             .await?
             .into_iter()
-            .filter_map(parse)
+            .filter_map(|object| {
+                let (task, upload) = object.name.split_once('/')?;
+                Some(UploadUse {
+                    task: task.to_owned(),
+                    upload: upload.to_owned(),
+                })
+            })
             .collect())
     }
 
@@ -280,15 +279,10 @@ impl UploadStore {
         let mark = Uuid::now_v7().to_string();
         self.0.put(&format!("sweeps/{mark}"), Bytes::new()).await?;
         let sweep = async {
-            let is_unneeded = |list: &ListedObject| {
-                is_selected(list) && !uses.iter().any(|used| used.upload == list.name)
-            };
-            let (unneeded, kept): (Vec<_>, Vec<_>) = self
-                .0
-                .list("lists")
-                .await?
-                .into_iter()
-                .partition(is_unneeded);
+            let (unneeded, kept): (Vec<_>, Vec<_>) =
+                self.0.list("lists").await?.into_iter().partition(|list| {
+                    is_selected(list) && !uses.iter().any(|used| used.upload == list.name)
+                });
             let unneeded: Vec<_> = unneeded.into_iter().map(|list| list.name).collect();
             self.0.delete("lists", unneeded.clone()).await?;
             self.0.delete("claims", unneeded).await?;

@@ -270,7 +270,9 @@ fn encode_worker_resources(spec: &RunSpec, installation: &Installation, size: u8
             .min
             .get(resource)
             .filter(|min| read_amount(min) > read_amount(default));
-        if let Some(min) = min.filter(|_| resources["requests"][resource].is_null()) {
+        if let Some(min) = min
+            && resources["requests"][resource].is_null()
+        {
             resources["requests"][resource] = min.as_str().into();
         }
     }
@@ -311,7 +313,10 @@ pub fn read_run_spec(files: &[SourceFile]) -> Option<RunSpec> {
 
 /// Returns the spec in the manifest of a coordinator; `None` for any other object.
 pub fn find_run_spec(job: &Value) -> Option<RunSpec> {
-    read_pod_spec(&job["spec"]["template"]).filter(|_| job["kind"] == "Job")
+    if job["kind"] != "Job" {
+        return None;
+    }
+    read_pod_spec(&job["spec"]["template"])
 }
 
 /// Returns the spec of a coordinator's or a worker's pod.

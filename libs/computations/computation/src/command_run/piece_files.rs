@@ -165,18 +165,20 @@ impl PieceFiles {
 
 /// Returns what a piece sees of its own files, which are sorted.
 pub fn list_seen_paths<'f>(files: impl IntoIterator<Item = &'f UploadFile>) -> Vec<SeenPath> {
-    let describe = |file: &UploadFile| {
-        let state = Fingerprint {
-            content: hash_value(&file.parts),
-            bytes: file.bytes,
-            ..Fingerprint::default()
-        };
-        SeenPath {
-            path: file.path.clone(),
-            usage: Usage::Input,
-            state: Some(state),
-            ..SeenPath::default()
-        }
-    };
-    files.into_iter().map(describe).collect()
+    files
+        .into_iter()
+        .map(|file| {
+            let state = Fingerprint {
+                content: hash_value(&file.parts),
+                bytes: file.bytes,
+                ..Fingerprint::default()
+            };
+            SeenPath {
+                path: file.path.clone(),
+                usage: Usage::Input,
+                state: Some(state),
+                ..SeenPath::default()
+            }
+        })
+        .collect()
 }

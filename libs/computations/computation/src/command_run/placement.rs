@@ -91,12 +91,18 @@ fn is_label(key: &str, value: &str) -> bool {
 
 /// Returns the tolerations by which a pod leaves a lost node soon.
 pub(super) fn list_lost_node_tolerations() -> Vec<Value> {
-    let tolerate = |key| json!({"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": LOST_NODE_SECONDS});
     [
         "node.kubernetes.io/unreachable",
         "node.kubernetes.io/not-ready",
     ]
-    .map(tolerate)
+    .map(|key| {
+        json!({
+            "key": key,
+            "operator": "Exists",
+            "effect": "NoExecute",
+            "tolerationSeconds": LOST_NODE_SECONDS,
+        })
+    })
     .into()
 }
 

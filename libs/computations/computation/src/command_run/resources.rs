@@ -59,19 +59,18 @@ impl CommandRun {
                 limits.quota.get("memory"),
                 limits.default_limit.get("memory"),
             ];
-            let fits = |memory: &&str| {
-                bounds
-                    .iter()
-                    .flatten()
-                    .all(|bound| read_amount(memory) <= read_amount(bound))
-                    && limits
-                        .min
-                        .get("memory")
-                        .is_none_or(|min| read_amount(memory) > read_amount(min))
-            };
             return EVICTION_MEMORIES
                 .into_iter()
-                .filter(fits)
+                .filter(|memory| {
+                    bounds
+                        .iter()
+                        .flatten()
+                        .all(|bound| read_amount(memory) <= read_amount(bound))
+                        && limits
+                            .min
+                            .get("memory")
+                            .is_none_or(|min| read_amount(memory) > read_amount(min))
+                })
                 .map(str::to_owned)
                 .collect();
         };
@@ -118,41 +117,52 @@ impl CommandRun {
             .into_iter()
             .filter_map(|(field, resource, amount)| Some((field, resource, amount.as_deref()?))),
         );
-        let check = |(field, resource, amount): (&str, &str, &str)| {
-            let exceeds = |bound: &&String| read_amount(amount) > read_amount(bound);
-            // A worker names no limit of its CPU.
-            let default_limit = limits
-                .default_limit
-                .get(resource)
-                .filter(|_| resource == "cpu");
-            let message = if let Some(quota) = limits.quota.get(resource).filter(exceeds) {
-                format!(
-                    "{amount} is more than the tenant's whole quota of {quota}; ask for less, or for a larger quota"
-                )
-            } else if let Some(max) = limits
-                .max
-                .get(resource)
-                .into_iter()
-                .chain(default_limit)
-                .find(exceeds)
-            {
-                let remedy = if resource == "memory" {
-                    ", or ask an administrator for `k8s/team --worker-memory`"
-                } else {
-                    ""
-                };
-                format!(
-                    "{amount} is more than the {max} that one worker of this tenant may have; ask for less{remedy}"
-                )
-            } else {
-                let min = limits
-                    .min
-                    .get(resource)
-                    .filter(|min| read_amount(amount) < read_amount(min))?;
-                format!("{amount} is less than the {min} that a worker of this tenant must ask for")
-            };
-            Some(Problem::error("out_of_range", message).at(field))
-        };
-        amounts.filter_map(check).collect()
+        amounts
+            .filter_map(|(field, resource, amount)| {
+                find_limit_problem(field, resource, amount, limits)
+            })
+            .collect()
     }
+}
+
+fn find_limit_problem(
+    field: &str,
+    resource: &str,
+    amount: &str,
+    limits: &PodLimits,
+) -> Option<Problem> {
+    let exceeds = |bound: &&String| read_amount(amount) > read_amount(bound);
+    // A worker names no limit of its CPU.
+    let default_limit = if resource == "cpu" {
+        limits.default_limit.get(resource)
+    } else {
+        None
+    };
+    let message = if let Some(quota) = limits.quota.get(resource).filter(exceeds) {
+        format!(
+            "{amount} is more than the tenant's whole quota of {quota}; ask for less, or for a larger quota"
+        )
+    } else if let Some(max) = limits
+        .max
+        .get(resource)
+        .into_iter()
+        .chain(default_limit)
+        .find(exceeds)
+    {
+        let remedy = if resource == "memory" {
+            ", or ask an administrator for `k8s/team --worker-memory`"
+        } else {
+            ""
+        };
+        format!(
+            "{amount} is more than the {max} that one worker of this tenant may have; ask for less{remedy}"
+        )
+    } else {
+        let min = limits
+            .min
+            .get(resource)
+            .filter(|min| read_amount(amount) < read_amount(min))?;
+        format!("{amount} is less than the {min} that a worker of this tenant must ask for")
+    };
+    Some(Problem::error("out_of_range", message).at(field))
 }

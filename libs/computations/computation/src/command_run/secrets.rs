@@ -58,24 +58,37 @@ impl SecretValues {
 pub fn looks_secret(name: &str) -> bool {
     let name = name.to_ascii_uppercase();
     let words: Vec<&str> = name.split('_').collect();
-    let is_secret = |word: &&str| {
-        ["SECRET", "PASSWORD", "PASSWD", "APIKEY", "CREDENTIALS"]
-            .iter()
-            .any(|end| word.ends_with(end))
-    };
-    let is_ordinary_key =
-        |word: &&str| ["SORT", "GROUP", "JOIN", "PRIMARY", "PUBLIC", "CACHE"].contains(word);
     match words[..] {
         [.., "FILE" | "PATH" | "DIR"] => false,
         [.., "TOKEN"] | [.., "ACCESS", "KEY", "ID"] => true,
-        [.., "KEY"] => !words.iter().any(is_ordinary_key),
-        _ => words.iter().any(is_secret),
+        [.., "KEY"] => !words
+            .iter()
+            .any(|word| ["SORT", "GROUP", "JOIN", "PRIMARY", "PUBLIC", "CACHE"].contains(word)),
+        _ => words.iter().any(|word| {
+            ["SECRET", "PASSWORD", "PASSWD", "APIKEY", "CREDENTIALS"]
+                .iter()
+                .any(|end| word.ends_with(end))
+        }),
     }
 }
 
 impl CommandRun {
     pub(super) fn find_secret_problems(&self) -> Vec<Problem> {
-        let check = |name: &String| match find_variable_problem(name, "") {
+        let too_many = (self.options.secret.len() > MAX_SECRETS)
+            .then(|| format!("expected at most {MAX_SECRETS} secrets"));
+        let messages = self
+            .options
+            .secret
+            .iter()
+            .filter_map(|name| self.check_secret_name(name))
+            .chain(too_many);
+        messages
+            .map(|message| Problem::error("variable", message).at("secret"))
+            .collect()
+    }
+
+    fn check_secret_name(&self, name: &str) -> Option<String> {
+        match find_variable_problem(name, "") {
             // The text may be a value by mistake.
             Some(_) => Some("expected only the name of a variable, such as API_KEY".to_owned()),
             None if name.len() > MAX_NAME_BYTES => Some(format!(
@@ -87,12 +100,6 @@ impl CommandRun {
                 .iter()
                 .any(|(set, _)| set == name)
                 .then(|| format!("{name} is also in `set`")),
-        };
-        let too_many = (self.options.secret.len() > MAX_SECRETS)
-            .then(|| format!("expected at most {MAX_SECRETS} secrets"));
-        let messages = self.options.secret.iter().filter_map(check).chain(too_many);
-        messages
-            .map(|message| Problem::error("variable", message).at("secret"))
-            .collect()
+        }
     }
 }

@@ -26,29 +26,27 @@ impl RunSpec {
         if let Some(obstacle) = coordinator.and_then(|status| self.name_obstacle(status, 0)) {
             return Some(format!("the coordinator is waiting for {obstacle}"));
         }
-        let of_size = |size: u8| {
-            let status = unready()
-                .find(|status| status.object.name == name_workers(&self.run.name, size))?;
-            let queued = queued
-                .filter(|_| status.reason == QUEUED)
-                .map(str::to_owned);
-            let obstacle = queued.or_else(|| self.name_obstacle(status, size))?;
-            Some(match self.find_memory(size) {
-                Some(memory) if size > 0 => {
-                    format!("pieces that need {memory} are waiting for {obstacle}")
-                }
-                _ if has_workers => format!("further workers are waiting for {obstacle}"),
-                _ => format!("waiting for {obstacle}"),
-            })
-        };
-        let starting = || {
-            (!has_workers)
-                .then(|| "waiting for a worker to start, or to fetch its image".to_owned())
-        };
         (0..self.count_sizes())
             .rev()
-            .find_map(of_size)
-            .or_else(starting)
+            .find_map(|size| {
+                let status = unready()
+                    .find(|status| status.object.name == name_workers(&self.run.name, size))?;
+                let obstacle = match queued {
+                    Some(queued) if status.reason == QUEUED => queued.to_owned(),
+                    _ => self.name_obstacle(status, size)?,
+                };
+                Some(match self.find_memory(size) {
+                    Some(memory) if size > 0 => {
+                        format!("pieces that need {memory} are waiting for {obstacle}")
+                    }
+                    _ if has_workers => format!("further workers are waiting for {obstacle}"),
+                    _ => format!("waiting for {obstacle}"),
+                })
+            })
+            .or_else(|| {
+                (!has_workers)
+                    .then(|| "waiting for a worker to start, or to fetch its image".to_owned())
+            })
     }
 
     fn name_obstacle(&self, status: &ObjectStatus, size: u8) -> Option<String> {

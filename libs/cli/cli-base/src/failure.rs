@@ -260,6 +260,7 @@ impl From<client::Error> for Failure {
                 Exit::Failed
             }
         };
+
         let hint = match (&error, error.status()) {
             (Error::Name { .. }, _) => {
                 "expected an id, a name, or the end of an id; list tasks with `{marea} list`"
@@ -276,10 +277,12 @@ impl From<client::Error> for Failure {
             (_, Some(502 | 503)) => "the server is not ready; see why with `{marea} doctor`",
             _ => "",
         };
+
         let failure = Self::new(exit, describe_error(&error)).hint(hint);
         let Error::Refused(refusal) = error else {
             return failure;
         };
+
         let code = refusal
             .body
             .kind

@@ -52,6 +52,7 @@ impl SessionFile {
             }
             read => read?,
         };
+
         let stored: Value = serde_json::from_slice(&bytes)?;
         let token = stored["token"]
             .as_str()

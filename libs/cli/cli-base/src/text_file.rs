@@ -58,6 +58,7 @@ impl TextFile {
         let mut bytes = Context::new(&SHA256);
         let mut text = TextDigest::default();
         let mut length = 0;
+
         loop {
             let more = pieces.advance().map_err(failed)?;
             if length == 0 {
@@ -70,9 +71,11 @@ impl TextFile {
             if !more {
                 break;
             }
+
             bytes.update(&pieces.raw);
             length += pieces.raw.len() as u64;
         }
+
         let is_code_page = assumed != UTF_8
             && assumed.is_ascii_compatible()
             && pieces.decoder.encoding() == assumed;
@@ -84,6 +87,7 @@ impl TextFile {
             );
             return Err(Failure::usage(message).hint("leave out --encoding"));
         }
+
         Ok(Self {
             path: path.to_owned(),
             copy: None,
@@ -163,10 +167,12 @@ impl ChunkDecoder {
         if self.ended {
             return Ok(false);
         }
+
         (&self.file)
             .take(CHUNK_BYTES as u64)
             .read_to_end(&mut self.raw)?;
         self.ended = self.raw.is_empty();
+
         let room = self
             .decoder
             .max_utf8_buffer_length_without_replacement(self.raw.len());
@@ -202,11 +208,13 @@ impl Read for TextReader {
                 return Ok(0);
             }
         }
+
         let rest = self.pieces.text.get(self.given..).unwrap_or_default();
         let count = rest.len().min(buffer.len());
         let (Some(target), Some(source)) = (buffer.get_mut(..count), rest.get(..count)) else {
             return Ok(0);
         };
+
         target.copy_from_slice(source);
         if self.old_mac {
             target
@@ -214,6 +222,7 @@ impl Read for TextReader {
                 .filter(|byte| **byte == b'\r')
                 .for_each(|byte| *byte = b'\n');
         }
+
         self.given += count;
         Ok(count)
     }
@@ -341,6 +350,7 @@ fn invalid_encoding(
     let failure = Failure::usage(format!(
         "{shown}:{line}: this line is not {name}; nothing was {participle}"
     ));
+
     if marked.unwrap_or(assumed) == UTF_8
         && Utf8Lines::count(path).is_ok_and(|lines| lines.are_majority())
     {
@@ -355,6 +365,7 @@ fn invalid_encoding(
     if assumed != UTF_8 {
         return failure.hint("name the encoding that the file was saved in: --encoding NAME");
     }
+
     let guess = read_raw_line(path, line).map(|bytes| {
         WINDOWS_1252
             .decode_without_bom_handling(&bytes)

@@ -43,12 +43,14 @@ pub fn run(options: &CleanOptions, ui: &mut Ui) -> CommandResult {
         })
         .filter_map(|run| run.read_working_folder().ok())
         .collect();
+
     for run in runs {
         match find_surplus(run) {
             Ok(surplus) => found.extend(surplus),
             Err(error) => report!("warning: {}", escape_controls(&error.describe())),
         }
     }
+
     // With `--from`, a run reads the results of another one in its folder.
     for surplus in found.extract_if(.., |surplus| busy.contains(&surplus.folder)) {
         report!(
@@ -57,6 +59,7 @@ pub fn run(options: &CleanOptions, ui: &mut Ui) -> CommandResult {
             surplus.folder
         );
     }
+
     found.sort_by(|a, b| (b.bytes, &a.name).cmp(&(a.bytes, &b.name)));
     let mut failure = None;
     found.retain(|surplus| {
@@ -73,6 +76,7 @@ pub fn run(options: &CleanOptions, ui: &mut Ui) -> CommandResult {
             false
         })
     });
+
     print_surplus(&found, options.yes, ui)?;
     failure.map_or(Ok(()), Err)
 }
@@ -82,6 +86,7 @@ fn find_surplus(run: RunFolder) -> pieces::Result<Option<Surplus>> {
     let folder = run.read_working_folder()?;
     // Another error, such as a missing permission, says nothing about the folder.
     let is_gone = folder.as_path().try_exists().is_ok_and(|exists| !exists);
+
     if !status.phase.has_ended() {
         return Ok(None);
     } else if is_gone {
@@ -96,6 +101,7 @@ fn find_surplus(run: RunFolder) -> pieces::Result<Option<Surplus>> {
     } else if status.total == 0 {
         return Ok(None);
     }
+
     let earlier = run.measure_earlier_results()?;
     if status.phase != Phase::Done && earlier.editions > 0 {
         let editions = format_count(earlier.editions as u64, "earlier edition");
@@ -104,6 +110,7 @@ fn find_surplus(run: RunFolder) -> pieces::Result<Option<Surplus>> {
             status.name
         );
     }
+
     let surplus = Surplus {
         name: status.name,
         folder,
@@ -149,6 +156,7 @@ fn print_surplus(found: &[Surplus], is_freed: bool, ui: &mut Ui) -> CommandResul
     } else if found.is_empty() {
         return Ok(ui.print_line("nothing to free")?);
     }
+
     let mut table = Table::new(&["NAME", "SIZE", "CONTENT", "FOLDER"]);
     for surplus in found {
         let cells = [
@@ -160,6 +168,7 @@ fn print_surplus(found: &[Surplus], is_freed: bool, ui: &mut Ui) -> CommandResul
         table.row(cells.map(Into::into).into());
     }
     table.print(ui)?;
+
     if is_freed {
         return Ok(ui.print_line(format_args!("freed {}", format_bytes(bytes)))?);
     }

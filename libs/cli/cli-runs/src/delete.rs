@@ -22,6 +22,7 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
         return Err(Failure::usage("expected the names or ids of tasks to delete")
             .hint("list tasks with `{marea} list`; in a pipe that may be empty, use `xargs -r {marea} delete`"));
     }
+
     let mut failures = Vec::new();
     let mut sent = Vec::new();
     for task in &options.tasks {
@@ -33,6 +34,7 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
             }
         }
     }
+
     let several = sent.len() > 1;
     for SentDeletion {
         client,
@@ -44,6 +46,7 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
         if several && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
             ui.print_line(format_args!("task {}", accepted.name))?;
         }
+
         let what = wait::Wait {
             objects,
             resumed,
@@ -51,6 +54,7 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
             ..wait::Wait::new(&accepted, options.waiting.timeout)
         };
         let mut failure = wait::run_until_interrupt(&client, &what, ui).await.err();
+
         if options.purge && failure.is_none() {
             failure = client
                 .purge_task(&accepted.id.to_string())
@@ -66,12 +70,14 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
             ),
             (false, _) => {}
         }
+
         let is_interrupted = failure.as_ref().is_some_and(Failure::is_interrupt);
         failures.extend(failure);
         if is_interrupted {
             break;
         }
     }
+
     let mut failures = failures.into_iter();
     let first = failures.next();
     for other in failures {
@@ -106,6 +112,7 @@ async fn request_deletion(
         prune_cluster_wide: options.prune_cluster_wide,
         if_match: None,
     };
+
     let deletes_kept =
         (options.prune_volumes || options.prune_cluster_wide) && !status.kept.is_empty();
     if status.state == State::RolledBack && !deletes_kept {
@@ -118,6 +125,7 @@ async fn request_deletion(
         ui.print_result(&accepted_deletion(&status), name, text)?;
         return Ok(None);
     }
+
     if options.dry_run {
         if options.tasks.len() > 1 && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide)
         {
@@ -130,6 +138,7 @@ async fn request_deletion(
         )
         .map(|()| None);
     }
+
     let accepted = client.delete_task_with(&id, deletion).await?;
     if options.waiting.wait || options.purge {
         // In other states, the status may also list objects that do not exist.
@@ -144,12 +153,14 @@ async fn request_deletion(
             resumed,
         }));
     }
+
     let state = ui.paint(Tone::from(accepted.state), accepted.state.as_str());
     let message = format!(
         "task {name} ({}) revision {} {state}",
         accepted.id, accepted.revision
     );
     ui.print_result(&accepted, name, message)?;
+
     let mut objects = status
         .objects
         .iter()

@@ -39,9 +39,11 @@ pub fn run(options: &ExplainOptions, ui: &mut Ui) -> CommandResult {
             escape_controls(&label)
         ))
     })?;
+
     let inspector = RunInspector::open(&folder, OwnOutputs::find([folder.locate_state()]), &[])?;
     let paths = inspector.explain_piece(&piece, &record);
     let commit = inspector.find_commit(&record);
+
     let answer = json!({
         "piece": label,
         "computed": record.find_computed(),
@@ -52,6 +54,7 @@ pub fn run(options: &ExplainOptions, ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(&answer)? {
         return Ok(());
     }
+
     let mut lines = vec![
         ("piece", format!("{label}: {}", record.ending)),
         (
@@ -62,6 +65,7 @@ pub fn run(options: &ExplainOptions, ui: &mut Ui) -> CommandResult {
     lines.extend(commit.map(|commit| ("commit", commit.to_owned())));
     lines.extend(describe_limits(&record));
     lines.extend(list_paths(&paths, ui.format == OutputFormat::Wide));
+
     let mut last_title = "";
     for (title, text) in lines {
         let shown = if std::mem::replace(&mut last_title, title) == title {
@@ -84,18 +88,21 @@ fn describe_limits(record: &Record) -> Vec<(&'static str, String)> {
             .as_ref()
             .map(|reason| format!("not all was observed, because {reason}")),
     };
+
     let kept = (record.kept_changes > 0).then(|| {
         format!(
             "--keep-results has kept it despite {}",
             format_count(record.kept_changes, "edit")
         )
     });
+
     let batch = record.batch.map(|batch| {
         format!(
             "these are the files of its batch of {}",
             format_count(batch.size, "piece")
         )
     });
+
     [unobserved, kept, batch, record.pipe_error.clone()]
         .into_iter()
         .flatten()

@@ -36,6 +36,7 @@ pub async fn find_task_or_run(
     if is_local {
         return find_local_run(name).map(Found::Local);
     }
+
     let client = create_client(global)?;
     match (client.get_status(name).await, find_local_run(name)) {
         (Ok(task), Ok(folder))
@@ -111,16 +112,19 @@ async fn missing_task(client: &Client, text: &str) -> Failure {
     // Reads a whole page, because many deleted tasks may have the same name.
     let page = client.list_tasks(wanted, None, MAX_TASKS_PER_REQUEST).await;
     let found = page.map(|page| page.tasks).unwrap_or_default();
+
     let failure = Failure::failed(format!("there is no task `{text}`"));
     if find_local_run(text).is_ok() {
         return failure.hint("for the run of this name in this folder, add --local");
     }
+
     let mut names = Vec::new();
     for name in found.iter().map(|task| format!("`{}`", task.name)) {
         if !names.contains(&name) {
             names.push(name);
         }
     }
+
     match names.len() {
         0 => match find_similar_name(client, text).await {
             Some(name) => failure.hint(format!(

@@ -130,6 +130,7 @@ async fn list_names(
     // Id of the task that each name refers to.
     let mut id_by_name = BTreeMap::new();
     let mut names = Vec::with_capacity(tasks.len());
+
     for task in tasks {
         // Only a deleted task can share its name with a newer one. The newer task comes first in the list. A list of
         // one state may lack it, so the server is asked.
@@ -138,6 +139,7 @@ async fn list_names(
             let named = find::find_task_by_name(client, task.name.as_str()).await?;
             id_by_name.extend(named.map(|named| (named.name, named.id)));
         }
+
         let named_id = *id_by_name.entry(task.name.clone()).or_insert(task.id);
         names.push(if named_id == task.id {
             task.name.to_string()
@@ -145,6 +147,7 @@ async fn list_names(
             task.id.to_string()
         });
     }
+
     Ok(names)
 }
 
@@ -158,6 +161,7 @@ async fn read_tasks(
         state: options.state,
         name: options.name.as_deref(),
     };
+
     // With `--hide-deleted`, most tasks of a page may be left out, so each request asks for `MAX_TASKS_PER_REQUEST`.
     // Without it, one task more than the limit shows that there are more.
     let page_size = if options.hide_deleted {
@@ -165,6 +169,7 @@ async fn read_tasks(
     } else {
         limit.saturating_add(1)
     };
+
     let mut tasks = Vec::new();
     let mut cursor = None;
     loop {
@@ -180,6 +185,7 @@ async fn read_tasks(
                 .into_iter()
                 .filter(|task| !options.hide_deleted || task.state != State::RolledBack),
         );
+
         cursor = page.next;
         let more = tasks.len() > limit;
         if more || cursor.is_none() {
@@ -219,8 +225,10 @@ fn task_table(tasks: &[TaskStatus], follows: &Follows, wide: bool) -> Table {
         .iter()
         .any(|task| describe_note(task, follows).is_some());
     columns.extend(has_notes.then_some("NOTE"));
+
     let mut table = Table::new(&columns);
     let now = Timestamp::now();
+
     for task in tasks {
         let mut row = vec![
             task.name.as_str().into(),
@@ -233,6 +241,7 @@ fn task_table(tasks: &[TaskStatus], follows: &Follows, wide: bool) -> Table {
                 .into(),
             format_age(task.created, now).into(),
         ];
+
         if wide {
             let live = task.live_revision.map_or("-".to_owned(), |n| n.to_string());
             row.extend([
@@ -244,6 +253,7 @@ fn task_table(tasks: &[TaskStatus], follows: &Follows, wide: bool) -> Table {
         row.extend(has_notes.then(|| describe_note(task, follows).unwrap_or_default().into()));
         table.row(row);
     }
+
     table
 }
 

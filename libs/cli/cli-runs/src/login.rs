@@ -31,14 +31,17 @@ pub async fn log_in(options: LoginOptions, global: &GlobalOptions, ui: &mut Ui) 
         Some(503) => Failure::from(error).hint(""),
         _ => error.into(),
     })?;
+
     let url = escape_controls(&begun.url);
     let code = escape_controls(&begun.user_code);
     report!("open this address in a browser, and confirm the code {code}:\n\n  {url}\n");
+
     let request = SessionRequest {
         proof: LoginProof::Device(begun.device_code.clone()),
         tenant: options.tenant,
     };
     let session = await_session(&client, &begun, &request).await?;
+
     let earlier = file.read_token().ok().flatten();
     file.write_token(&session.token).map_err(|error| {
         Failure::failed(format!("cannot write {}: {error}", file.path().display()))
@@ -47,6 +50,7 @@ pub async fn log_in(options: LoginOptions, global: &GlobalOptions, ui: &mut Ui) 
         // If this fails, it expires.
         let _ = client.with_token(earlier).end_session().await;
     }
+
     if std::env::var_os("MAREA_TOKEN").is_some_and(|token| !token.is_empty()) {
         report!("warning: commands use MAREA_TOKEN instead of this login until you unset it");
     }
@@ -91,6 +95,7 @@ async fn await_session(
     let pause =
         Duration::from_secs(begun.interval.min(MAX_INTERVAL_SECONDS)) + Duration::from_millis(500);
     let began = Instant::now();
+
     while began.elapsed().as_secs() < begun.expires_in {
         tokio::time::sleep(pause).await;
         match client.create_session(request).await {
@@ -100,6 +105,7 @@ async fn await_session(
             answer => return Ok(answer?),
         }
     }
+
     Err(Failure::new(Exit::TimedOut, "the code has expired")
         .hint("log in again with `{marea} login`"))
 }
@@ -113,12 +119,14 @@ fn print_session(session: &Session, ui: &mut Ui) -> CommandResult {
         ends,
         token: _,
     } = session;
+
     let name = escape_controls(person);
     let until = ends.strftime("%Y-%m-%d %H:%M UTC");
     let mut sentence = format!(
         "logged in as {name} for tenant {tenant} ({}), until {until}",
         Scope::join(scopes)
     );
+
     if let Some(other) = other_tenants.first() {
         let names: Vec<_> = other_tenants.iter().map(|name| name.as_str()).collect();
         sentence += &format!(
@@ -127,6 +135,7 @@ fn print_session(session: &Session, ui: &mut Ui) -> CommandResult {
             ui.program
         );
     }
+
     let value = json!({"person": person, "tenant": tenant, "scopes": scopes, "other_tenants": other_tenants, "ends": ends});
     Ok(ui.print_result(&value, tenant, sentence)?)
 }

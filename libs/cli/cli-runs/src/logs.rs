@@ -23,6 +23,7 @@ pub async fn run(options: &LogsOptions, global: &GlobalOptions, ui: &mut Ui) -> 
         || options.container.is_some()
         || options.tail.is_some()
         || options.follow;
+
     let is_plain = options.piece.is_none() && !options.local;
     if is_plain
         && has_pod_options
@@ -30,15 +31,18 @@ pub async fn run(options: &LogsOptions, global: &GlobalOptions, ui: &mut Ui) -> 
     {
         return print_pod_logs(&create_client(global)?, options, ui).await;
     }
+
     // Only a run of this folder can take the place of the task.
     if is_plain && find_local_run(&options.task).is_err() {
         return print_task_logs(create_client(global)?, options, ui).await;
     }
+
     let run = match find_task_or_run(&options.task, options.local, global).await? {
         Found::Local(folder) => Run::Local(folder),
         Found::Task(client, _) if is_plain => return print_task_logs(client, options, ui).await,
         Found::Task(client, task) => Run::Remote(client, task.id.to_string()),
     };
+
     match (&options.piece, options.follow) {
         (Some(piece), true) => run.follow_piece(piece, ui).await,
         (None, true) => Err(
@@ -73,6 +77,7 @@ async fn print_pod_logs(client: &Client, options: &LogsOptions, ui: &mut Ui) -> 
             "expected an object as Kind/name, for example Job/{object}, found `{object}`"
         )));
     }
+
     let LogsOptions {
         task,
         object,
@@ -87,6 +92,7 @@ async fn print_pod_logs(client: &Client, options: &LogsOptions, ui: &mut Ui) -> 
         tail: *tail,
         follow: *follow,
     };
+
     let mut lines = client
         .get_logs(task, wanted)
         .await

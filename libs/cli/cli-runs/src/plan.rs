@@ -75,6 +75,7 @@ pub fn show_plan(plan: &DryRunResult, print_field: PrintField, ui: &mut Ui) -> C
             ui.print_line(line)?;
         }
     }
+
     if plan.problems.iter().any(Problem::is_error) {
         Err(Failure::reported())
     } else {
@@ -89,12 +90,14 @@ fn print_change(change: &Change, print_field: PrintField, ui: &mut Ui) -> Comman
         "unchanged" | "keep" => (" ", Tone::Dim),
         _ => ("~", Tone::Busy),
     };
+
     let head = format!(
         "{mark} {:<9} {}  {}",
         change.change, change.object, change.object.namespace
     );
     let head = ui.paint(tone, escape_controls(head.trim_end()));
     ui.print_line(head)?;
+
     // A created or deleted object is not listed field by field.
     let fields = if tone == Tone::Busy {
         change.fields.as_slice()

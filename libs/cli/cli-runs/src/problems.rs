@@ -18,6 +18,7 @@ pub fn summarize(problems: &[Problem], task: &TaskName, ui: &Ui) -> Vec<String> 
         };
         lines.push(format!("{}{more}", format_problem(problem, ui)));
     }
+
     if groups.len() > MAX_LINES {
         let more = groups.len() - MAX_LINES;
         let more = format!(

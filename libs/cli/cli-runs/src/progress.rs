@@ -115,12 +115,14 @@ impl Progress {
         let Some(revision) = status.find_revision(self.revision) else {
             return vec![];
         };
+
         let start = revision
             .transitions
             .first()
             .map_or(status.created, |t| t.time);
         // The final state is reported last, because it counts the objects.
         let ended = has_ended(revision.state);
+
         // Facts arrive in any order: wait for the first one.
         if !ended
             && !revision
@@ -130,12 +132,14 @@ impl Progress {
         {
             return vec![];
         }
+
         // While the revision is pending, and at the first report about it, the objects may still be those of the
         // earlier one. They are then remembered, but not reported. A wait is, because no other report may follow it.
         let is_waiting = status.objects.iter().any(|object| object.reason == WAITING);
         let earlier = revision.state == State::Pending
             || (self.reported_transitions == 0 && self.revision > 1 && !ended && !is_waiting);
         let mut lines = self.report_states(status, revision, start, ended);
+
         // During a deletion, the number in the status falls.
         let object_count = status
             .objects
@@ -163,6 +167,7 @@ impl Progress {
                 lines.extend(fresh);
             }
         }
+
         if ended && self.reported_state != Some(revision.state) {
             lines.extend(
                 revision
@@ -200,6 +205,7 @@ impl Progress {
             .transitions
             .get(self.reported_transitions..end)
             .unwrap_or_default();
+
         let mut lines = Vec::new();
         for transition in fresh {
             if self.reported_state != Some(transition.state) {
@@ -212,6 +218,7 @@ impl Progress {
                 ));
             }
         }
+
         self.reported_transitions = self.reported_transitions.max(end);
         lines
     }
@@ -249,6 +256,7 @@ impl Progress {
                 .map(|by| format!("by revision {by}"))
                 .unwrap_or_default(),
         };
+
         let after = format_elapsed(at.duration_since(start));
         ProgressLine {
             after,
@@ -284,6 +292,7 @@ impl Progress {
         };
         let now = (object.health, detail.clone());
         let before = self.objects.insert(object.object.clone(), now.clone());
+
         // A kind that is healthy at once is reported only if it was not, for example while it waited for others.
         let passive = object.health == Health::Healthy
             && object.reason.is_empty()
@@ -295,6 +304,7 @@ impl Progress {
         if before.as_ref() == Some(&now) || on_its_way || (before.is_none() && passive) {
             return None;
         }
+
         let namespace = &object.object.namespace;
         let mut namespaces = status.objects.iter().map(|other| &other.object.namespace);
         let text = if namespace.is_empty()
@@ -304,6 +314,7 @@ impl Progress {
         } else {
             format!("in {namespace}: {}", describe_object(object))
         };
+
         // The times of Kubernetes have whole seconds; the time of the fact is more precise.
         let after = format_elapsed(status.updated.duration_since(start));
         Some(ProgressLine {

@@ -21,6 +21,7 @@ pub async fn run(client: &Client, options: &QueueOptions, ui: &mut Ui) -> Comman
         .list_queue(options.tenant.as_ref().map(TenantName::as_str))
         .await;
     let tasks = tasks.map_err(|error| Failure::with_list_hint(error, "tenant list"))?;
+
     if ui.print_json_or_yaml(&json!({ "tasks": tasks }))? {
         return Ok(());
     }
@@ -32,6 +33,7 @@ pub async fn run(client: &Client, options: &QueueOptions, ui: &mut Ui) -> Comman
     if tasks.is_empty() {
         return Ok(ui.print_line("no pods run or wait")?);
     }
+
     let mut table = Table::new(&[
         "TENANT", "TASK", "SENT BY", "PRIORITY", "RUNNING", "RESERVED", "WAITING", "FOR",
     ]);
@@ -47,6 +49,7 @@ pub async fn run(client: &Client, options: &QueueOptions, ui: &mut Ui) -> Comman
             ),
             None => "0".into(),
         };
+
         table.row(vec![
             task.tenant.as_str().into(),
             name_task(task).into(),
@@ -58,6 +61,7 @@ pub async fn run(client: &Client, options: &QueueOptions, ui: &mut Ui) -> Comman
             task.describe_waiting().unwrap_or_default().into(),
         ]);
     }
+
     Ok(table.print(ui)?)
 }
 

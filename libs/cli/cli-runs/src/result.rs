@@ -52,6 +52,7 @@ pub async fn run(options: &ResultOptions, global: &GlobalOptions, ui: &mut Ui) -
         );
     }
     options.saving.check()?;
+
     match find_task_or_run(&options.task, options.local, global).await? {
         Found::Local(folder) => {
             deliver_run(
@@ -101,6 +102,7 @@ async fn deliver_run(
         } = status.earlier.ok_or_else(|| {
             Failure::failed(format!("the run {} has no result: {reason}", status.name))
         })?;
+
         let error = Some(format!(
             "they are from an earlier start, because the latest has none: {reason}"
         ));
@@ -114,6 +116,7 @@ async fn deliver_run(
         };
         status = &earlier;
     }
+
     let what = options.table.map_or(RunOutput::Text, RunOutput::Table);
     match (&options.output, &options.saving.save) {
         (Some(OutputTarget::File(path)), _) if path != Path::new("-") => {
@@ -129,6 +132,7 @@ async fn deliver_run(
             .await
             .or_else(Failure::ignore_closed_output)?,
     }
+
     match &options.saving.save {
         Some(folder) => run.save(status, folder, &options.saving, &[]).await?,
         None if status.file_count > 0 => {
@@ -161,11 +165,13 @@ async fn deliver_file(
         ))
         .hint("save its result with -o FILE"));
     }
+
     let result = client
         .get_result(&task.id.to_string())
         .await
         .map_err(|error| explain_failure(error, task))?;
     warn_about_age(task);
+
     match &options.output {
         Some(OutputTarget::File(path)) if path != Path::new("-") => {
             save(result, path, true, ui).await
@@ -223,6 +229,7 @@ async fn show(result: ComputationResult, task: &TaskStatus, ui: &mut Ui) -> Comm
         ));
         return save(result, &path, false, ui).await;
     }
+
     let mut lines = result.into_lines();
     while let Some(line) = lines.next().await? {
         ui.print_line(escape_controls(&line))?;
@@ -264,6 +271,7 @@ async fn write_file(
     if !overwrite && path.exists() {
         return Err(exists());
     }
+
     let failed = |error| write_failure(path, &error);
     // A symbolic link stays, and its target is replaced.
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
@@ -275,6 +283,7 @@ async fn write_file(
             .map_err(failed)?;
         return write(&mut device).await;
     }
+
     let folder = target
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty())
@@ -285,12 +294,14 @@ async fn write_file(
         .permissions(Permissions::from_mode(0o666))
         .tempfile_in(folder)
         .map_err(failed)?;
+
     write(&mut file).await?;
     let saved = if overwrite {
         file.persist(&target)
     } else {
         file.persist_noclobber(&target)
     };
+
     match saved {
         Ok(_) => ui
             .print_line(format_args!("saved {}", path.display()))

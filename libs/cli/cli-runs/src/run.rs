@@ -55,6 +55,7 @@ pub async fn run(
         "on a computation",
     );
     secrets::warn_about_open_secrets(&options);
+
     if options.work.is_some() || options.work_image.is_some() {
         return match &options.export {
             Some(folder) => programs::export(&options, folder, ui),
@@ -65,8 +66,10 @@ pub async fn run(
         return Err(Failure::usage("--export needs --work; the manifests of a command depend on its uploaded files")
             .hint("print them after the start with `{marea} get NAME`, or print the commands with --dry-run"));
     }
+
     let secrets = secrets::read_secrets(&options)?;
     let run = description::describe_run(&options)?;
+
     if let Some(path) = options
         .pieces
         .saving
@@ -80,11 +83,13 @@ pub async fn run(
         )));
     }
     options.pieces.saving.check()?;
+
     let has_text = options.pieces.lines.is_some() || options.pieces.rows.is_some();
     warn_about_options(
         [("--encoding", options.pieces.encoding.is_some() && !has_text)],
         "without --lines or --rows",
     );
+
     match &options.image {
         Some(image) => Box::pin(cluster::run(image, &run, &secrets, &options, global, ui)).await,
         None => local::run(run, &options, global, ui).await,
@@ -115,12 +120,14 @@ fn check_commands(
     let Some(template) = commands.shared() else {
         return Ok(commands);
     };
+
     template.find_warnings().into_iter().for_each(warn);
     if run.batch_size() > 1
         && let Some(warning) = template.find_careless_loop()
     {
         warn(warning);
     }
+
     let unused = run
         .grid
         .list_names()
@@ -131,6 +138,7 @@ fn check_commands(
             "the command does not use {{{name}}}, so all its values of --grid do the same"
         ))
     });
+
     if let Some(file) = options
         .pieces
         .chunks
@@ -142,6 +150,7 @@ fn check_commands(
             "the command names {file}, so each piece may read all of it; its chunk comes on standard input"
         ));
     }
+
     if kind.list_columns().contains(&"out") {
         warn(
             "{out} is the column of that name; for a folder of files, rename the column".to_owned(),
@@ -154,6 +163,7 @@ fn check_commands(
     {
         warn("--save has no files to write, because the command does not use {out}; it prints its result, or needs --collect".to_owned());
     }
+
     Ok(commands)
 }
 

@@ -112,6 +112,7 @@ pub async fn finish_run(
             run.option()
         );
     }
+
     if !options.run.collect.is_empty()
         && status.phase == Phase::Done
         && status.file_count == 0
@@ -119,6 +120,7 @@ pub async fn finish_run(
     {
         report!("warning: the pieces have written no file that --collect matches");
     }
+
     let saved = match &saving.save {
         _ if status.phase == Phase::Interrupted || status.stale => Ok(()),
         // The coordinator has written to the bucket.
@@ -131,9 +133,11 @@ pub async fn finish_run(
         }
         _ => Ok(()),
     };
+
     print_outcome(run, status, options, ui)
         .await
         .or_else(Failure::ignore_closed_output)?;
+
     match explain_end(run, status) {
         Some(failure) => {
             saved
@@ -184,12 +188,14 @@ async fn print_result(
             report!("… print the whole result: {command}");
         }
     }
+
     if status.file_count > 0 && options.pieces.saving.save.is_none() {
         report!(
             "save the result's {}: {command} --save DIR",
             format_count(status.file_count, "file")
         );
     }
+
     if !options.run.grid.is_empty() && io::stdout().is_terminal() {
         report!("compare the combinations: {command} --table csv");
     }
@@ -202,6 +208,7 @@ fn explain_end(run: &Run, status: &RunStatus) -> Option<Failure> {
     let name = &status.name;
     let option = run.option();
     let again = "the same command runs only what is missing";
+
     Some(match (status.phase, status.failures.first()) {
         (Phase::Interrupted, _) => Failure::new(Exit::Interrupted, error).hint(again),
         (_, Some(failed)) if ["--split", "--requirements"].contains(&failed.label.as_str()) => {

@@ -150,11 +150,13 @@ pub fn print_follow(follows: &FollowStatus, ui: &mut Ui) -> CommandResult {
     } else {
         ""
     };
+
     let source = escape_controls(&follows.report.describe_source());
     ui.print_line(format_args!(
         "follows   {source}; checked {} ago{overdue}",
         format_age(follows.checked, now)
     ))?;
+
     if let Some(problem) = follows.report.describe_problem() {
         ui.print_line(format_args!(
             "{:10}{}",
@@ -172,11 +174,13 @@ async fn watch_task(client: &Client, mut status: TaskStatus, ui: &mut Ui) -> Com
     let mut progress = Progress::new(status.desired_revision, None);
     let mut revision = status.desired_revision;
     let mut printed = None;
+
     loop {
         if revision != status.desired_revision {
             revision = status.desired_revision;
             progress = Progress::new(revision, None);
         }
+
         match ui.format {
             OutputFormat::Json | OutputFormat::Yaml if printed == Some(status.version) => {}
             OutputFormat::Json | OutputFormat::Yaml => ui.print_next_value(&status).map(drop)?,
@@ -188,9 +192,11 @@ async fn watch_task(client: &Client, mut status: TaskStatus, ui: &mut Ui) -> Com
             )?,
         }
         printed = Some(status.version);
+
         if wait::find_end(&status, revision).is_some() {
             return wait::note_simulation(&client, &status, Ok(()), ui);
         }
+
         let poll = progress
             .until_next()
             .map_or(POLL_TIME, |soon| POLL_TIME.min(soon));
@@ -233,10 +239,12 @@ fn print_task(
     print_head(status, ui)?;
     follows.map_or(Ok(()), |follows| print_follow(follows, ui))?;
     run.map_or(Ok(()), |run| runs::print_run(run, ui))?;
+
     // Marea wrote the manifests of a run, and the run reports its own waits and failures.
     if run.is_some() && !wide {
         return Ok(());
     }
+
     let many = status.objects.len() > MANY_OBJECTS && !wide;
     if many {
         print_grouped_objects(status, ui)?;
@@ -244,6 +252,7 @@ fn print_task(
         ui.print_line("")?;
         object_table(&status.objects.iter().collect::<Vec<_>>(), wide).print(ui)?;
     }
+
     if !status.kept.is_empty() {
         let kept = status
             .kept
@@ -253,6 +262,7 @@ fn print_task(
             .join(", ");
         ui.print_line(format_args!("\nkept: {kept}"))?;
     }
+
     match status.revisions.first() {
         Some(deletion) if status.state == State::RolledBack => {
             kept_claims::print_explanation(status, &deletion.problems, true, ui)?
@@ -260,6 +270,7 @@ fn print_task(
         Some(revision) => print_problems(revision, &status.name, wide, ui)?,
         None => {}
     }
+
     for excerpt in &status.logs {
         ui.print_line(format_args!("\n{}", problems::format_excerpt(excerpt, ui)))?;
     }
@@ -274,6 +285,7 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
         _ => String::new(),
     };
     let age = format_age(state_since(status), Timestamp::now());
+
     ui.print_line(format_args!("task      {} ({})", status.name, status.id))?;
     let reverted = status
         .describe_automatic_revert()
@@ -283,6 +295,7 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     if let Some(step) = status.trial_step {
         ui.print_line(format_args!("trial     {}", step.describe()))?;
     }
+
     let late = if status.find_late_revision().is_some() {
         "; the errors below are from its deadline"
     } else {
@@ -290,6 +303,7 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     };
     ui.print_line(format_args!("health    {health}{late}"))?;
     ui.print_line(format_args!("revision  {}{live}", status.desired_revision))?;
+
     if let Some(actor) = status
         .revisions
         .first()
@@ -298,6 +312,7 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     {
         ui.print_line(format_args!("sent by   {}", escape_controls(actor)))?;
     }
+
     let provenance = status
         .revisions
         .first()
@@ -312,6 +327,7 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
             ui.print_line(format_args!("{label:<10}{}", escape_controls(&text)))?;
         }
     }
+
     if let Some(time) = status.delete_at {
         ui.print_line(format_args!(
             "expires   {time}, in {}",
@@ -340,6 +356,7 @@ fn print_grouped_objects(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     for object in &status.objects {
         kinds.entry(&object.object.kind).or_default()[health_column(object.health)] += 1;
     }
+
     let mut table = Table::new(&["KIND", "HEALTHY", "PROGRESSING", "DEGRADED"]);
     for (kind, counts) in kinds {
         let tones = [Tone::Good, Tone::Busy, Tone::Bad].into_iter().zip(counts);
@@ -354,11 +371,13 @@ fn print_grouped_objects(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
         table.row(row);
     }
     table.print(ui)?;
+
     let groups = group_unhealthy(&status.objects);
     if !groups.is_empty() {
         ui.print_line("")?;
         print_unhealthy_groups(&groups, ui)?;
     }
+
     let hint = ui.paint(Tone::Dim, "\nshow every object: -o wide");
     Ok(ui.print_line(hint)?)
 }
@@ -379,6 +398,7 @@ fn print_unhealthy_groups(groups: &[(&ObjectStatus, usize)], ui: &mut Ui) -> Com
             first.message.as_str().into(),
         ]);
     }
+
     table.print(ui)?;
     match groups.len().checked_sub(MAX_GROUPS) {
         Some(more @ 1..) => Ok(ui.print_line(format_args!("and {more} more reasons"))?),
@@ -403,6 +423,7 @@ fn object_table(shown: &[&ObjectStatus], wide: bool) -> Table {
     if wide {
         columns.insert(0, "NAMESPACE");
     }
+
     let mut table = Table::new(&columns);
     let now = Timestamp::now();
     for object in shown {
@@ -422,6 +443,7 @@ fn object_table(shown: &[&ObjectStatus], wide: bool) -> Table {
         }
         table.row(row);
     }
+
     table
 }
 
@@ -457,6 +479,7 @@ fn print_problems(
         lines.extend(expiring.map(|problem| problems::format_problem(problem, ui)));
         lines
     };
+
     for (index, line) in shown.iter().enumerate() {
         let gap = if index == 0 { "\n" } else { "" };
         ui.print_line(format_args!("{gap}{line}"))?;
@@ -464,6 +487,7 @@ fn print_problems(
     if wide && !revision.added.is_empty() {
         ui.print_line(format_args!("\nadded: {}", describe_added(&revision.added)))?;
     }
+
     let warnings = revision
         .problems
         .iter()
@@ -499,6 +523,7 @@ mod tests {
             stamps: Default::default(),
             body,
         };
+
         let applied = FactBody::Applied {
             observed_version: 1,
             objects: vec![],
@@ -519,7 +544,9 @@ mod tests {
             ),
             fact(5, applied),
         ];
+
         assert_eq!(state_since(&compute_status(&facts).expect("facts")), at(5));
+
         facts.push(fact(
             900,
             FactBody::Progress {
@@ -530,6 +557,7 @@ mod tests {
                 after_failure: false,
             },
         ));
+
         let status = compute_status(&facts).expect("facts");
         assert_eq!(
             (status.state, status.updated, state_since(&status)),

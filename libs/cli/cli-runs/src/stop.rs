@@ -42,6 +42,7 @@ pub async fn run(options: &StopOptions, global: &GlobalOptions, ui: &mut Ui) -> 
                 return Err(Failure::failed(message)
                     .hint(format_args!("end it with `{{marea}} delete {}`", task.name)));
             }
+
             let id = task.id.to_string();
             let before = client.stop_run(&id).await?;
             // The task ends when its pods have been told to.
@@ -59,6 +60,7 @@ pub async fn run(options: &StopOptions, global: &GlobalOptions, ui: &mut Ui) -> 
             (before, after)
         }
     };
+
     let name = &after.name;
     let counts = after.describe_counts();
     let text = match after.phase {
@@ -73,6 +75,7 @@ pub async fn run(options: &StopOptions, global: &GlobalOptions, ui: &mut Ui) -> 
             phase.as_str()
         ),
     };
+
     Ok(ui.print_result(&after, name, text)?)
 }
 

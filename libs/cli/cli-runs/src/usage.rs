@@ -25,6 +25,7 @@ pub async fn run(client: &Client, options: &UsageOptions, ui: &mut Ui) -> Comman
             .map(ToString::to_string)
             .unwrap_or_default(),
     };
+
     if options.csv {
         if matches!(ui.format, OutputFormat::Json | OutputFormat::Yaml) {
             return Err(Failure::usage(
@@ -38,6 +39,7 @@ pub async fn run(client: &Client, options: &UsageOptions, ui: &mut Ui) -> Comman
                 .map_err(name_tenants)?,
         )?);
     }
+
     let report = client.get_usage(&selection).await.map_err(name_tenants)?;
     if ui.print_json_or_yaml(&report)? {
         return Ok(());
@@ -48,7 +50,9 @@ pub async fn run(client: &Client, options: &UsageOptions, ui: &mut Ui) -> Comman
             report.from, report.to
         ))?);
     }
+
     create_table(&report).print(ui)?;
+
     let budget = report.monthly_budget.map(|budget| {
         format!(
             "; monthly budget {}",
@@ -60,6 +64,7 @@ pub async fn run(client: &Client, options: &UsageOptions, ui: &mut Ui) -> Comman
     } else {
         ""
     };
+
     let note = format!(
         "reserved from {} to {} (UTC){}{prices}",
         report.from,
@@ -82,6 +87,7 @@ fn create_table(report: &UsageReport) -> Table {
     let amounts = ["CPU HOURS", "ON SPOT", "GIB HOURS", "GPU HOURS"]
         .into_iter()
         .chain(report.total.cost.map(|_| "COST"));
+
     let mut table = Table::new(
         &names
             .iter()
@@ -89,6 +95,7 @@ fn create_table(report: &UsageReport) -> Table {
             .chain(amounts)
             .collect::<Vec<_>>(),
     );
+
     let mut add = |texts: Vec<String>, row: &UsageRow| {
         let hours = [
             row.hours.cpu,
@@ -107,6 +114,7 @@ fn create_table(report: &UsageReport) -> Table {
                 .collect(),
         );
     };
+
     for row in &report.rows {
         add(
             report
@@ -117,6 +125,7 @@ fn create_table(report: &UsageReport) -> Table {
             row,
         );
     }
+
     if report.rows.len() > 1 {
         add(
             (0..names.len())

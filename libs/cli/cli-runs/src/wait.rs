@@ -108,6 +108,7 @@ pub async fn run_command(client: &Client, options: &WaitForOptions, ui: &mut Ui)
     let status = client.get_status(&options.task).await?;
     let revision = options.revision.unwrap_or(status.desired_revision);
     let status = include_revision(client, status, revision).await?;
+
     if status
         .revisions
         .iter()
@@ -122,6 +123,7 @@ pub async fn run_command(client: &Client, options: &WaitForOptions, ui: &mut Ui)
             "task {name} has no revision {revision}; the latest is {desired_revision}"
         )));
     }
+
     let accepted = Accepted {
         id: status.id,
         name: status.name,
@@ -129,6 +131,7 @@ pub async fn run_command(client: &Client, options: &WaitForOptions, ui: &mut Ui)
         state: status.state,
         links: BTreeMap::new(),
     };
+
     let what = Wait {
         goal: options.goal,
         can_undo: false,
@@ -156,6 +159,7 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
     let until = Instant::now() + what.timeout;
     let mut progress = Progress::new(accepted.revision, what.objects);
     let mut status = client.get_status(&accepted.id.to_string()).await?;
+
     loop {
         status = include_revision(&client, status, accepted.revision).await?;
         print_progress(
@@ -164,6 +168,7 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
             what.can_undo && has_changed_objects(&client, &status).await,
             ui,
         )?;
+
         let has_canary = status.trial_step == Some(TrialStep::Canary)
             && status.revisions.iter().any(|own| {
                 own.revision == accepted.revision && own.state == State::ApplyingInCluster
@@ -176,6 +181,7 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
             ui.print_result(&status, &status.name, sentence)?;
             return note_simulation(&client, &status, Ok(()), ui);
         }
+
         if let Some(end) = find_end(&status, accepted.revision)
             && what
                 .resumed
@@ -185,6 +191,7 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
             let ended = print_end(&status, end, what, ui);
             return note_simulation(&client, &status, ended, ui);
         }
+
         let left = until.saturating_duration_since(Instant::now());
         if left.is_zero() {
             return Err(timeout_failure(&status, what.timeout));
@@ -285,6 +292,7 @@ pub fn print_progress(
             }
             ui.print_line(shown)?;
         }
+
         for excerpt in progress.take_excerpts(status) {
             ui.print_line(format_args!("  {}", problems::format_excerpt(excerpt, ui)))?;
         }
@@ -319,6 +327,7 @@ fn print_end(
     if !ui.print_json_or_yaml(status)? && ui.format == OutputFormat::Name {
         ui.print_line(&status.name)?;
     }
+
     let news: Vec<Problem> = end
         .problems
         .iter()
@@ -333,12 +342,14 @@ fn print_end(
     for line in problems::summarize(&news, name, ui) {
         report!("{line}");
     }
+
     let is_newest = end.revision == status.desired_revision;
     if is_newest && end.state == State::Failed {
         for excerpt in &status.logs {
             report!("{}", problems::format_excerpt(excerpt, ui));
         }
     }
+
     match (end.state, end.superseded_by) {
         (State::Done, _) => Ok(()),
         (State::RolledBack, _) => {
@@ -354,6 +365,7 @@ fn print_end(
             } else {
                 None
             };
+
             // Without objects there are no pods, and after a revert none of this revision.
             let has_logs = !status.objects.is_empty() && reverted.is_none();
             let logs = if has_logs {
@@ -361,6 +373,7 @@ fn print_end(
             } else {
                 String::new()
             };
+
             let stays =
                 has_logs && is_newest && state == State::Failed && status.live_revision.is_some();
             let way_back = if stays {
@@ -368,6 +381,7 @@ fn print_end(
             } else {
                 String::new()
             };
+
             let reverted = reverted.map(|text| format!("; {text}")).unwrap_or_default();
             Err(Failure::failed(format!(
                 "task {name} revision {} is {}{reverted}",
@@ -392,6 +406,7 @@ fn timeout_failure(status: &TaskStatus, timeout: Duration) -> Failure {
         "follow it with `{{marea}} wait {}`",
         status.name
     ));
+
     match status.state {
         State::ApplyingInCluster if status.trial_step == Some(TrialStep::Canary) => failure
             .note("its canary is running; `marea approve` lets the revision continue, and `marea revert` removes it"),

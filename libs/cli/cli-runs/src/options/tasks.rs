@@ -51,10 +51,12 @@ impl From<RevisionOptions> for client::RevisionOptions {
             confirm_prune,
             take_over,
         } = options;
+
         let on_failure = on_failure.map(|reaction| match reaction {
             FailureReaction::Keep => OnFailure::Keep,
             FailureReaction::Revert => OnFailure::Revert,
         });
+
         Self {
             on_failure,
             ready_deadline,

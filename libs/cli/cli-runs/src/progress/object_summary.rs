@@ -64,10 +64,12 @@ impl ObjectSummary {
         // Deleted objects disappear from the status. It is also empty if the cluster refuses requests.
         let are_fewer = state.is_deletion() && (1..self.reported.len()).contains(&objects.len());
         self.changed = !fresh.is_empty() || are_fewer;
+
         let early = self.reported_at.is_some_and(|at| now < at + INTERVAL);
         if !self.changed || (early && !ended) {
             return vec![];
         }
+
         let line = |subject: String, text, tone| ProgressLine {
             after: after.to_owned(),
             subject,
@@ -78,6 +80,7 @@ impl ObjectSummary {
             .iter()
             .filter(|o| o.health == Health::Healthy)
             .count();
+
         let mut lines = Vec::new();
         let (subject, text) = if state.is_deletion() {
             (
@@ -90,11 +93,13 @@ impl ObjectSummary {
                 describe_health(objects),
             )
         };
+
         // Crashing pods change their reason again and again.
         if !ended && self.summary != (healthy, text.clone()) {
             lines.push(line(subject, text.clone(), Tone::Plain));
         }
         self.summary = (healthy, text);
+
         // Objects that progress as expected are only counted above.
         let groups = group_unhealthy(fresh.into_iter().filter(|o| {
             o.health == Health::Degraded || !matches!(o.reason.as_str(), "" | "Running")
@@ -111,6 +116,7 @@ impl ObjectSummary {
                 first.health.into(),
             ));
         }
+
         if groups.len() > MAX_GROUPS {
             lines.push(line(
                 String::new(),
@@ -118,6 +124,7 @@ impl ObjectSummary {
                 Tone::Dim,
             ));
         }
+
         self.skip(objects);
         (self.reported_at, self.changed) = (Some(now), false);
         lines

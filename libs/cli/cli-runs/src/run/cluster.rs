@@ -63,18 +63,21 @@ pub async fn run(
         [("--ignore", !options.pieces.ignore.is_empty())],
         "on a cluster, where only the files that are sent count",
     );
+
     let mut run = create_run(image, description, options)?;
     let saves_here = options.pieces.saving.save.is_some() && run.options.save.is_none();
     warn_about_options(
         [("--save", options.pieces.detach && saves_here)],
         "with --detach",
     );
+
     let source = OpenSource::open(&description.source, options, MAX_UPLOAD_FILES)?;
     let mut list = source.list(options.pieces.encoding, MAX_CLUSTER_PIECES)?;
     description.grid.check_size(
         list.as_ref().map_or(1, PieceList::count),
         MAX_CLUSTER_PIECES,
     )?;
+
     let kind = description
         .grid
         .extend_kind(guess_kind(&description.source, list.as_ref()).as_ref())?;
@@ -83,6 +86,7 @@ pub async fn run(
         Source::Earlier(_) => description.check_commands(kind.without_grid())?,
         _ => check_commands(description, &kind, options)?,
     };
+
     let mut files = LocalFiles::collect(
         &source,
         list.as_mut(),
@@ -93,10 +97,12 @@ pub async fn run(
     if let Some(requirements) = find_requirements(description, Some(&commands), options)? {
         files.add_requirements(&requirements.text)?;
     }
+
     let problems = run.find_problems(files.find_source());
     if !problems.is_empty() {
         return Err(describe_problems(&problems));
     }
+
     if options.pieces.dry_run {
         report!("would send {}", files.describe());
         let list = match &description.source {
@@ -109,6 +115,7 @@ pub async fn run(
             )
             .hint("leave out --image to run it on this computer"));
         }
+
         let list = description.grid.list(list, MAX_CLUSTER_PIECES)?;
         return DryRun {
             description,
@@ -119,12 +126,14 @@ pub async fn run(
         .print(list, global, ui)
         .await;
     }
+
     let client = create_client(global)?;
     let found = find::find_task_by_name(&client, run.name.as_str())
         .await
         .map_err(suggest_local_run)?;
     let client = client.retry_for(RETRY_TIME);
     run.options.upload = Some(upload_files(&client, &files).await?);
+
     let id = found
         .filter(|task| task.state != State::RolledBack)
         .map(|task| task.id.to_string());
@@ -138,6 +147,7 @@ pub async fn run(
         .start_command_run(id.as_deref(), sent, &revision_options, None)
         .await
         .map_err(name_options)?;
+
     if options.pieces.detach {
         return wait::print_accepted(&accepted, ui);
     }
@@ -147,6 +157,7 @@ pub async fn run(
         accepted.id,
         accepted.revision
     );
+
     let stream = options.pieces.stream.then_some(&mut *ui);
     let task = FollowedTask {
         id: accepted.id,
@@ -155,6 +166,7 @@ pub async fn run(
         ends_with_run: true,
     };
     let status = follow_task(&client, task, options.timeout, stream).await?;
+
     finish_run(
         &Run::Remote(client, accepted.id.to_string()),
         &status,
@@ -249,6 +261,7 @@ impl DryRun<'_> {
                     );
                 }
             };
+
         let upload = if history == History::default() {
             FileUpload::default()
         } else {
@@ -258,6 +271,7 @@ impl DryRun<'_> {
             &upload,
             PiecePathFinder::new(self.description, &self.commands, &list.kind),
         );
+
         let digest = match (self.run.find_digest(), &image) {
             (Some(digest), _) => digest,
             (None, Some((name, digest))) if *name == self.run.image => {
@@ -273,6 +287,7 @@ impl DryRun<'_> {
             self.run,
             digest,
         );
+
         let mut planner = Planner::new(
             history,
             &journal.list_editions(),
@@ -281,6 +296,7 @@ impl DryRun<'_> {
             0,
         )
         .for_run(self.description, &self.commands);
+
         print_preview(
             self.description,
             &self.commands,
@@ -311,6 +327,7 @@ async fn read_earlier(
         Some(task) => client.get_run_records(&task.id.to_string()).await.map(Some),
         None => Ok(None),
     };
+
     let records = records.or_else(|error| {
         if error.status() == Some(404) {
             Ok(None)
@@ -318,6 +335,7 @@ async fn read_earlier(
             Err(error)
         }
     })?;
+
     let Some(records) = records else {
         return Ok((EarlierStarts::default(), JournalIndex::read(copy)?));
     };
@@ -340,6 +358,7 @@ fn create_run(
                     "`{text}` is not UTF-8, as a command for a cluster must be"
                 ))
             })?;
+
     // The workers create a folder that exists here.
     for pattern in run
         .options
@@ -349,6 +368,7 @@ fn create_run(
     {
         *pattern = Parsed::new(format!("{}/", pattern.text().trim_end_matches('/')));
     }
+
     run.options.save = find_save_address(options)?.map(|address| address.to_string());
     run.options.overwrite = options.pieces.saving.overwrite && run.options.save.is_some();
     if run.options.each.is_some() || run.options.save.is_some() {
@@ -361,6 +381,7 @@ fn create_run(
                 read_variable(name, &options.run.set)
             }
         };
+
         let endpoint = read_first(&ENDPOINT_VARIABLES, read);
         let region = read_first(&REGION_VARIABLES, read);
         let checked = endpoint.as_deref().map(check_endpoint).transpose();

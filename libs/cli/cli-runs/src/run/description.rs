@@ -61,6 +61,7 @@ fn check_values(options: &ComputationOptions) -> CommandResult {
             "--retries: expected at most {MAX_RETRIES}"
         )));
     }
+
     if let Some(problem) = run
         .set
         .iter()
@@ -68,6 +69,7 @@ fn check_values(options: &ComputationOptions) -> CommandResult {
     {
         return Err(Failure::usage(format!("--set: {}", problem.message)));
     }
+
     for (option, text) in [
         ("--piece-time-limit", &run.piece_time_limit),
         ("--time-limit", &run.time_limit),
@@ -82,6 +84,7 @@ fn check_values(options: &ComputationOptions) -> CommandResult {
             return Err(Failure::usage(message));
         }
     }
+
     if options.image.is_none()
         && let Some(function) = run.call.as_ref().and_then(Parsed::value)
         && !Path::new(&function.file).is_file()
@@ -91,10 +94,12 @@ fn check_values(options: &ComputationOptions) -> CommandResult {
             RawText::from(&*function.file)
         )));
     }
+
     if run.from.as_ref().and_then(Parsed::value) == Some(&options.name) {
         return Err(Failure::usage("--from: a run cannot continue itself")
             .hint("give this step another name"));
     }
+
     let rules = run.chunk_rules();
     rules.check().map_err(|(field, message)| {
         Failure::usage(format!("--{}: {message}", field.replace('_', "-")))

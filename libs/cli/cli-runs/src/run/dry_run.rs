@@ -29,11 +29,13 @@ pub fn print_preview(
     let mut print = |pieces: Vec<ListedPiece>| {
         writeln!(output, "{}", show_work(run, commands, &pieces)).during("write the output")
     };
+
     let notes = preview(&mut |listed, is_reused| {
         total += 1;
         if is_reused {
             reused += 1;
         }
+
         // Reused pieces keep their earlier batches.
         let is_skipped = is_reused && run.batch_size() > 1;
         if is_skipped {
@@ -42,8 +44,10 @@ pub fn print_preview(
             batcher.push(listed).map_or(Ok(()), &mut print)
         }
     })?;
+
     batcher.finish().map_or(Ok(()), print)?;
     output.flush()?;
+
     let Some(notes) = notes else { return Ok(()) };
     notes
         .iter()

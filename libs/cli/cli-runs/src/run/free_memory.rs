@@ -51,18 +51,21 @@ fn measure_cgroups(root: &Path, cgroups: &str) -> f64 {
             }
             _ => continue,
         };
+
         // A container may see only the end of its path, which is then the root.
         for cgroup in Path::new(path.trim_start_matches('/')).ancestors() {
             let read = |name: &str| {
                 fs::read_to_string(root.join(files.folder).join(cgroup).join(name))
                     .unwrap_or_default()
             };
+
             let statistics = read("memory.stat");
             let figures = statistics.lines().filter_map(|line| line.split_once(' '));
             let used: f64 = figures
                 .filter(|(name, _)| files.figures.contains(name))
                 .filter_map(|(_, bytes)| bytes.parse::<f64>().ok())
                 .sum();
+
             let limits = files
                 .limits
                 .iter()
@@ -72,6 +75,7 @@ fn measure_cgroups(root: &Path, cgroups: &str) -> f64 {
                 .fold(least, f64::min);
         }
     }
+
     least
 }
 

@@ -50,6 +50,7 @@ pub async fn run(
     let MachineShares { workers, gpus } = share_machine(options)?;
     warn_about_cluster_options(options, global, !gpus.is_empty());
     let inputs = find_inputs(options, MAX_PIECES)?;
+
     // A wrong address is refused before the work, not after it.
     let saved = find_save_address(options)?
         .map(|address| open_bucket(&address, &options.run.set))
@@ -59,6 +60,7 @@ pub async fn run(
             .await
             .map_err(Failure::failed)??;
     }
+
     if saved.is_some() || matches!(description.source, Source::Objects(_)) {
         let keys = KEY_VARIABLES[1..]
             .iter()
@@ -68,12 +70,14 @@ pub async fn run(
             .secret
             .extend(keys.map(|name| (*name).to_owned()));
     }
+
     let listed = list_pieces(&description, options).await?;
     let here = std::env::current_dir().during("read the working folder")?;
     let (folder, moved) =
         open_local_runs()?.locate_for_start(&here, &description.name, !options.pieces.dry_run)?;
     moved.iter().for_each(|note| report!("{note}"));
     let packages = find_packages(&description, listed.as_ref(), &folder, options)?;
+
     let given = &options.pieces;
     let paths = LocalPaths {
         ignored: given.ignore.clone(),
@@ -93,6 +97,7 @@ pub async fn run(
             None
         },
     };
+
     let run = LocalRun::new(
         description.clone(),
         inputs,
@@ -101,9 +106,11 @@ pub async fn run(
         packages,
     );
     let run = Arc::new(run.with_gpus(gpus).with_paths(paths));
+
     // Only from here on, so that Ctrl-C also ends the reading of a list from the terminal.
     forward_signals(&run)?;
     limit_time(&run, &description);
+
     let mut pieces = match listed {
         Some(pieces) => pieces,
         None => {
@@ -120,12 +127,14 @@ pub async fn run(
             }
         }
     };
+
     pieces
         .list
         .notes
         .iter()
         .for_each(|note| report!("{}", escape_controls(note)));
     let commands = check_commands(&description, &pieces.list.kind, options)?;
+
     if options.pieces.dry_run {
         let run = Arc::into_inner(run)
             .ok_or_else(|| Failure::new(Exit::Interrupted, "the dry run was interrupted"))?;
@@ -136,6 +145,7 @@ pub async fn run(
             ui,
         );
     }
+
     install_packages(Arc::clone(&run)).await?;
     let streams = options.pieces.stream;
     let progress = RunProgress::new(format!("on this computer, up to {workers} at a time"));
@@ -144,6 +154,7 @@ pub async fn run(
     } else {
         progress
     };
+
     let own_folder = folder.clone();
     let (status, stopped) = wait_for(move || {
         Ok((
@@ -152,10 +163,12 @@ pub async fn run(
         ))
     })
     .await?;
+
     let signal = stopped.and_then(find_signal);
     if stopped == Some(Stop::ClosedOutput) && status.phase != pieces::Phase::Done {
         return Err(io::Error::from(io::ErrorKind::BrokenPipe).into());
     }
+
     let finished = finish_run(&Run::Local(folder), &status, options, ui).await;
     // A signal ends the program even if the last piece has just ended.
     let finished =
@@ -176,6 +189,7 @@ async fn list_pieces(
         inputs: None,
         objects: None,
     };
+
     let base = match &run.source {
         Source::Split(..) => return Ok(None),
         Source::Lines(separator)
@@ -197,6 +211,7 @@ async fn list_pieces(
                     .hint(hint)
             })?;
             check_earlier_run(name, &earlier.read_status()?)?;
+
             if !run.options.keep_results {
                 refuse_outdated(
                     name,
@@ -205,6 +220,7 @@ async fn list_pieces(
                     &options.pieces.ignore,
                 )?;
             }
+
             let data = earlier.open_data()?;
             let list = list_earlier(name, &data, &run.options.group_by, MAX_PIECES)?;
             pieces.inputs = Some(Box::new(data));
@@ -219,6 +235,7 @@ async fn list_pieces(
             list
         }
     };
+
     pieces.list = run.grid.list(base, MAX_PIECES)?;
     Ok(Some(pieces))
 }
@@ -234,10 +251,12 @@ fn find_packages(
         |pieces| Ok(pieces.list.kind.clone()),
     )?;
     let commands = run.check_commands(&kind).ok();
+
     let Some(Requirements { text, script }) = find_requirements(run, commands.as_ref(), options)?
     else {
         return Ok(None);
     };
+
     let hint = "install it, for example with `pip install uv`";
     match (find_uv(), script) {
         (Some(uv), _) => Ok(Some(LocalPackages::new(text, uv, folder))),
@@ -297,6 +316,7 @@ fn run_pieces(
             .into_iter()
             .for_each(|mut progress| progress.show(status))
     };
+
     let mut plain = io::stdout();
     let mut escaped = TerminalText::new(io::stdout(), usize::MAX);
     let output: &mut (dyn Write + Send) = if plain.is_terminal() {
@@ -304,6 +324,7 @@ fn run_pieces(
     } else {
         &mut plain
     };
+
     let status = run.run(folder, pieces, &report, streams.then_some(output));
     // Only a last line without its end is left.
     let _ = escaped.finish();

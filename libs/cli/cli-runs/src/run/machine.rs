@@ -21,12 +21,14 @@ pub struct MachineShares {
 pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Failure> {
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get) as u32;
     let gpus = assign_gpus(options)?;
+
     // A piece on a GPU may need little of a core.
     let mut fitting = if gpus.is_empty() {
         cores
     } else {
         gpus.len() as u32
     };
+
     // Most pieces need only the lower end of a range.
     let memory = match options.run.memory.as_deref() {
         Some(range) if range.contains("..") => Some(
@@ -36,6 +38,7 @@ pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Fail
         ),
         _ => options.run.memory.clone(),
     };
+
     let needs = [
         ("--cpu", &options.run.cpu, Some(f64::from(cores))),
         ("--memory", &memory, measure_memory()),
@@ -52,6 +55,7 @@ pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Fail
                     "{option}: `{text}` is no amount above 0; expected for example 2, 500m or 4Gi"
                 ))
             })?;
+
         match available.map(|available| (available / needed) as u32) {
             Some(0) => warn(format!(
                 "{option} {text} is more than this computer has free"
@@ -65,6 +69,7 @@ pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Fail
             fitting.min((available / needed) as u32).max(1)
         });
     }
+
     let mut workers = options
         .run
         .workers
@@ -76,6 +81,7 @@ pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Fail
             "--workers: expected at most {MAX_WORKERS} on this computer"
         )));
     }
+
     if !gpus.is_empty() && workers as usize > gpus.len() {
         workers = gpus.len() as u32;
         report!(
@@ -114,6 +120,7 @@ fn list_gpus(options: &ComputationOptions) -> Vec<String> {
         .iter()
         .rfind(|(name, _)| name == GPU_VARIABLE)
         .map(|(_, value)| value.clone());
+
     if let Some(list) = set.or_else(|| env::var(GPU_VARIABLE).ok()) {
         // CUDA ignores everything from an invalid entry such as -1 on.
         return list
@@ -125,6 +132,7 @@ fn list_gpus(options: &ComputationOptions) -> Vec<String> {
             .map(str::to_owned)
             .collect();
     }
+
     let listed = Command::new("nvidia-smi")
         .args(["--query-gpu=index", "--format=csv,noheader"])
         .output();
@@ -133,6 +141,7 @@ fn list_gpus(options: &ComputationOptions) -> Vec<String> {
         .filter(|listed| listed.status.success())
         .map(|listed| listed.stdout)
         .unwrap_or_default();
+
     String::from_utf8_lossy(&text)
         .lines()
         .filter_map(|line| Some(line.trim().parse::<u32>().ok()?.to_string()))

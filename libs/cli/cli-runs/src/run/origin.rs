@@ -41,6 +41,7 @@ fn read_commit() -> Option<String> {
         .ok()?
         .ancestors()
         .find(|folder| folder.join(".git").exists())?;
+
     let mut git = Command::new("git");
     git.args([
         "--no-optional-locks",
@@ -55,12 +56,14 @@ fn read_commit() -> Option<String> {
         "--untracked-files=no",
         "--ignore-submodules=dirty",
     ]);
+
     let output = git
         .stdin(Stdio::null())
         .stderr(Stdio::null())
         .output()
         .ok()?
         .stdout;
+
     let status = String::from_utf8_lossy(&output);
     // A repository without a commit has `(initial)` there.
     let commit = status

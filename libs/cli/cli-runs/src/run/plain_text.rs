@@ -61,6 +61,7 @@ impl PlainText {
             .take(4)
             .read_to_end(&mut beginning)
             .during(&format!("read {shown}"))?;
+
         let compression = Compression::recognize(&beginning);
         let is_packed_name = compression.is_some()
             && path
@@ -72,6 +73,7 @@ impl PlainText {
             path.file_name()
         };
         let name = PathBuf::from(name.filter(|name| *name != "-").unwrap_or("input".as_ref()));
+
         if compression.is_none()
             && path != "-"
             && path.is_file()
@@ -83,6 +85,7 @@ impl PlainText {
                 name,
             });
         }
+
         let input = BufReader::with_capacity(BUFFER_BYTES, beginning.chain(input));
         let text = match compression {
             Some(compression) => compression.unpack(input)?,

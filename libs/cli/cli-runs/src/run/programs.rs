@@ -33,6 +33,7 @@ pub async fn run(client: &Client, options: ComputationOptions, ui: &mut Ui) -> C
     let computation = read_computation(&options)?;
     let files = write_files(&computation)?;
     let name = &computation.name;
+
     let found = find::find_task_by_name(client, name.as_str()).await?;
     let retrying = client.clone().retry_for(RETRY_TIME);
     let id = found
@@ -45,15 +46,18 @@ pub async fn run(client: &Client, options: ComputationOptions, ui: &mut Ui) -> C
         &options.to_revision_options(),
     )
     .await?;
+
     if !options.wait {
         return wait::print_accepted(&accepted, ui);
     }
+
     let objects = progress::find_known_objects(&files, &Tenant::local());
     let what = wait::Wait {
         objects,
         ..wait::Wait::new(&accepted, options.timeout.unwrap_or(DEFAULT_TIMEOUT))
     };
     wait::run_until_interrupt(&retrying, &what, ui).await?;
+
     if matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) && !client.is_simulated() {
         // Only advice, so it is not worth a wait for a server that does not answer.
         print_next_step(client, &accepted, ui).await?;
@@ -85,10 +89,12 @@ pub fn export(options: &ComputationOptions, folder: &Path, ui: &mut Ui) -> Comma
                 .hint("choose another folder, or delete the files"),
         );
     }
+
     fs::create_dir_all(folder).map_err(|error| write_failure(folder, &error))?;
     for (file, path) in files.iter().zip(&paths) {
         write_new_file(file, path).map_err(|error| write_failure(path, &error))?;
     }
+
     let shown: Vec<String> = paths
         .iter()
         .map(|path| path.display().to_string())
@@ -104,6 +110,7 @@ pub fn export(options: &ComputationOptions, folder: &Path, ui: &mut Ui) -> Comma
         format_count(files.len(), "file"),
         folder.display()
     );
+
     let sentence = format!("{written}\n{}", ui.paint(Tone::Dim, next));
     Ok(ui.print_result(&json!({ "files": shown }), shown.join("\n"), sentence)?)
 }
@@ -126,6 +133,7 @@ async fn send_computation(
     if let Some(id) = id {
         return Ok(client.rerun_computation(id, computation, options).await?);
     }
+
     match client.run_computation(computation, options, None).await {
         // Somebody has created the task in the meantime.
         Err(error) if error.status() == Some(409) => {
@@ -156,6 +164,7 @@ fn read_computation(options: &ComputationOptions) -> Result<Computation, Failure
             ..PartContainer::default()
         }))
     };
+
     let computation = Computation {
         name: options.name.to_task_name(),
         image: options.image.clone().unwrap_or_default(),
@@ -181,6 +190,7 @@ fn read_computation(options: &ComputationOptions) -> Result<Computation, Failure
             .map(|path| read_input(path))
             .collect::<Result<_, _>>()?,
     };
+
     for (option, text) in [
         ("--split", &options.run.split),
         ("--work", &options.work),
@@ -190,6 +200,7 @@ fn read_computation(options: &ComputationOptions) -> Result<Computation, Failure
             .flat_map(|text| find_argument_warnings(text))
             .for_each(|warning| warn(format!("{option}: {warning}")));
     }
+
     find_setting_warnings(&computation)
         .iter()
         .map(describe_problem)

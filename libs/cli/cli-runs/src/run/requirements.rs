@@ -40,6 +40,7 @@ pub fn find_requirements(
         .map(|template| search.find_started(template))
         .unwrap_or_default();
     let requirements = read_requirements(&started, options)?;
+
     if requirements.is_some()
         && let Some(python) = started
             .first()
@@ -49,6 +50,7 @@ pub fn find_requirements(
             "the command starts {python}, which lacks the packages; write `python3`, or `#!/usr/bin/env python3`"
         ));
     }
+
     if requirements.is_some()
         && let Some(file) = find_project_settings()
     {
@@ -111,12 +113,14 @@ fn read_requirements(
             .map_err(|message| Failure::usage(format!("--requirements: {message}")))?;
         return Ok((!text.is_empty()).then_some(Requirements { text, script: None }));
     }
+
     for path in started {
         let source = read_beginning(path)
             .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
             .unwrap_or_default();
         let first_line = source.lines().next().unwrap_or_default();
         let has_shebang = |word: &str| first_line.starts_with("#!") && first_line.contains(word);
+
         // These install the packages themselves.
         if ["uv", "uvx", "pipx", "hatch", "pdm"]
             .iter()
@@ -124,6 +128,7 @@ fn read_requirements(
         {
             return Ok(None);
         }
+
         if path.extension().is_some_and(|extension| extension == "py") || has_shebang("python") {
             let script = RawText::from(&**path);
             let ScriptPackages {
@@ -142,6 +147,7 @@ fn read_requirements(
                         "{script}: Marea ignores {ignored}; to apply all settings, start it with `uv run`"
                     ));
                 }
+
                 return Ok(Some(Requirements {
                     text,
                     script: Some(script),
@@ -173,10 +179,12 @@ fn add_file(path: &Path, depth: usize, all: &mut String) -> Result<(), String> {
             "{name} is not in the format of pip; write one with `uv export --no-emit-project` or `pip freeze`"
         ));
     }
+
     let bytes = read_beginning(path).map_err(|error| format!("cannot read {name}: {error}"))?;
     if bytes.len() + all.len() > MAX_REQUIREMENTS_BYTES {
         return Err(format!("{name} has more than 1 MiB"));
     }
+
     let text = decode_text(&bytes).map_err(|error| format!("cannot read {name}: {error}"))?;
     for line in text
         .trim_start_matches('\u{feff}')
@@ -190,6 +198,7 @@ fn add_file(path: &Path, depth: usize, all: &mut String) -> Result<(), String> {
             .take_while(|word| !word.starts_with('#'))
             .collect();
         let line = words.join(" ");
+
         match find_argument(&line, ["--requirement", "-r"]) {
             Some(_) if depth == MAX_DEPTH => {
                 return Err(format!(
@@ -227,12 +236,14 @@ fn check_line(line: &str) -> Result<(), &'static str> {
         .split([' ', ';'])
         .next()
         .unwrap_or_default();
+
     let is_path = place.starts_with('.')
         || place.contains('/')
         || [".whl", ".tar.gz", ".zip"]
             .iter()
             .any(|end| place.ends_with(end));
     let is_remote = (place.contains("://") && !place.contains("file:")) || place.contains("${");
+
     if find_argument(line, ["--constraint", "-c"]).is_some() {
         Err(
             "names a file of constraints; put their versions into this file, for example with `uv pip compile`",

@@ -37,6 +37,7 @@ fn read_secret(name: &str, options: &ComputationOptions) -> Result<(String, Stri
             "--secret: {name} is also after --set"
         )));
     }
+
     let value = match env::var(name) {
         Ok(value) if !value.is_empty() => value,
         Err(VarError::NotUnicode(_)) => {
@@ -56,6 +57,7 @@ fn read_secret(name: &str, options: &ComputationOptions) -> Result<(String, Stri
             return Err(failure.hint(format_args!("set it with `export {name}=…`")));
         }
     };
+
     if value.len() >= MIN_SEARCHED_BYTES
         && env::args_os().any(|word| word.to_string_lossy().contains(&value))
     {
@@ -66,6 +68,7 @@ fn read_secret(name: &str, options: &ComputationOptions) -> Result<(String, Stri
             "let the program read the variable, or write ${name} in single quotes after --shell"
         )));
     }
+
     if value.trim().len() < MIN_MASKED_BYTES {
         warn(format!(
             "--secret: {name} has fewer than {MIN_MASKED_BYTES} bytes, so logs do not mask it"

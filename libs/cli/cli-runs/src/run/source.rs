@@ -60,6 +60,7 @@ impl<'o> OpenSource<'o> {
             .or(pieces.rows.as_deref())
             .or(pieces.chunks.as_deref())
             .unwrap_or(Path::new("-"));
+
         Ok(match source {
             Source::Files => Self::Each(find_files("--each", &pieces.each, options, max_files)?),
             Source::Lines(separator) => Self::Lines(list, *separator),
@@ -89,6 +90,7 @@ impl<'o> OpenSource<'o> {
                 .map(BufReader::new)
                 .during("read a temporary file")
         };
+
         let (list, name) = match self {
             Self::Other => return Ok(None),
             Self::Chunks(path, text, rules) => (
@@ -107,6 +109,7 @@ impl<'o> OpenSource<'o> {
                 refuse_parquet(reader.fill_buf().on_path("read", path)?, path)?;
                 let marked = Encoding::for_bom(reader.fill_buf().on_path("read", path)?)
                     .map(|(encoding, _)| encoding);
+
                 // Otherwise the bytes stay as they are, because they may be names of files.
                 let list = if marked
                     .or(encoding)
@@ -120,6 +123,7 @@ impl<'o> OpenSource<'o> {
                 (list, name)
             }
         };
+
         refuse_empty(list, &name).map(Some)
     }
 }
@@ -209,11 +213,13 @@ fn decode_text(
             NamedTempFile::new().and_then(|mut file| Ok((io::copy(&mut from, &mut file)?, file)));
         copied.during(&format!("copy {} to a temporary file", name_input(path)))
     };
+
     let piped = if path.is_file() {
         None
     } else {
         Some(copy(&mut content.take(MAX_PIPED_BYTES + 1))?)
     };
+
     if piped
         .as_ref()
         .is_some_and(|(bytes, _)| *bytes > MAX_PIPED_BYTES)
@@ -223,6 +229,7 @@ fn decode_text(
             name_input(path)
         )));
     }
+
     let file = piped.as_ref().map_or(path, |(_, file)| file.path());
     let mut beginning = vec![];
     File::open(file)
@@ -232,6 +239,7 @@ fn decode_text(
         })
         .on_path("read", path)?;
     refuse_parquet(&beginning, path)?;
+
     let text = TextFile::examine(file, encoding, "run")?;
     Ok(copy(&mut text.open().on_path("read", path)?)?.1)
 }
@@ -261,6 +269,7 @@ pub fn find_files(
         .save
         .as_ref()
         .and_then(|folder| fs::canonicalize(folder).ok());
+
     let named: Vec<PathBuf> = paths
         .iter()
         .filter(|path| path.is_dir())
@@ -272,6 +281,7 @@ pub fn find_files(
         ))
         .hint("save them in a folder of their own"));
     }
+
     let is_skipped = |folder: &Path| {
         let is_saved = save.as_deref() == Some(folder)
             || runs
@@ -282,6 +292,7 @@ pub fn find_files(
             here.starts_with(folder) || named.iter().any(|named| named.starts_with(folder));
         is_saved && !is_wanted
     };
+
     let own = find_own_outputs(options);
     let is_local_list = option == "--each" && options.image.is_none();
     let folder = if is_local_list {
@@ -290,6 +301,7 @@ pub fn find_files(
     } else {
         None
     };
+
     // A run that cannot be read has no earlier pieces, and its start reports why.
     let earlier = folder.filter(|folder| !folder.list_neighbors(&[&here]).is_empty());
     let removed = earlier.and_then(|folder| {
@@ -298,6 +310,7 @@ pub fn find_files(
             .find_removed_files()
             .ok()
     });
+
     let found = FileSearch {
         option,
         limit,
@@ -306,6 +319,7 @@ pub fn find_files(
         removed: &removed.unwrap_or_default(),
     }
     .find(paths)?;
+
     found
         .describe_left_out()
         .for_each(|text| report!("{option}: {text}"));

@@ -70,6 +70,7 @@ impl LocalFiles {
             here,
             copies: vec![],
         };
+
         match (source, list.as_deref_mut()) {
             (OpenSource::Each(found), _) => {
                 files.add_found("--each", &options.pieces.each, found, FileRole::Each)?
@@ -90,6 +91,7 @@ impl LocalFiles {
             }
             _ => {}
         }
+
         for (path, found) in find_inputs(options, MAX_UPLOAD_FILES)? {
             files.add_found(
                 &format!("--input {}", RawText::from(&*path)),
@@ -103,6 +105,7 @@ impl LocalFiles {
             .attach
             .as_deref()
             .map_or(Ok(()), |folder| files.add_attached(folder))?;
+
         let search = NamedFiles::new(run.list_followed_variables());
         files.add_named(
             find_piece_files(&search, commands, list.as_deref_mut())?,
@@ -113,6 +116,7 @@ impl LocalFiles {
             files.add_named(search.find_shared(&tool), Some(FileRole::Tool))?;
         }
         search.list_notes().into_iter().for_each(warn);
+
         files.refuse_shared_paths()?;
         let mut seen = HashSet::new();
         files
@@ -136,6 +140,7 @@ impl LocalFiles {
             .flat_map(|file| file.sent.path.as_path().ancestors())
             .map(Path::to_owned)
             .collect();
+
         // The folders of the files of `--each` exist there, too.
         let each = self
             .files
@@ -145,6 +150,7 @@ impl LocalFiles {
             .flat_map(|file| file.sent.path.as_path().ancestors().skip(1))
             .collect();
         let is_sent = |path: &Path| shared.contains(&self.relocate(path)) || folders.contains(path);
+
         let mut search = PieceFileSearch::default();
         let mut index = 0;
         let mut add = |base: Piece| {
@@ -162,6 +168,7 @@ impl LocalFiles {
                 index += 1;
             }
         };
+
         match self.list_pieces()?.as_mut().or(list) {
             Some(list) => list
                 .read_pieces(false)?
@@ -171,11 +178,13 @@ impl LocalFiles {
             None => {}
         }
         search.list_warnings().for_each(warn);
+
         let bytes: u64 = search
             .files
             .iter()
             .map(|path| self.add_file(path, path, FileRole::Named))
             .sum::<Result<_, _>>()?;
+
         let names: Vec<String> = search
             .files
             .iter()
@@ -187,6 +196,7 @@ impl LocalFiles {
         } else {
             ""
         };
+
         let count = format_count(search.files.len() as u64, "file");
         let group = format!(
             "{count} that pieces name ({}{more}; {})",
@@ -210,6 +220,7 @@ impl LocalFiles {
             let Ok(path) = entry.path().strip_prefix(folder) else {
                 continue;
             };
+
             let role = if path.starts_with("items") {
                 FileRole::Named
             } else {
@@ -217,6 +228,7 @@ impl LocalFiles {
             };
             bytes += self.add_file(entry.path(), &Path::new(POOL_FOLDER).join(path), role)?;
         }
+
         self.groups.push(format!(
             "the function and its items ({})",
             format_bytes(bytes)
@@ -252,6 +264,7 @@ impl LocalFiles {
             )
         }) {
             let first: &PathBuf = origins.entry(&file.sent.path).or_insert(&file.path);
+
             if *first != file.path
                 && fs::canonicalize(first).ok() != fs::canonicalize(&file.path).ok()
             {
@@ -264,6 +277,7 @@ impl LocalFiles {
                 return Err(Failure::usage(message).hint("move or rename one of them"));
             }
         }
+
         Ok(())
     }
 
@@ -306,6 +320,7 @@ impl LocalFiles {
             .filter(|path| path.is_dir())
             .filter_map(|path| Some((self.relocate(path), fs::canonicalize(path).ok()?)))
             .collect();
+
         let mut bytes = 0;
         let mut moved = None;
         for path in found.paths() {
@@ -314,6 +329,7 @@ impl LocalFiles {
                 .iter()
                 .find(|(folder, _)| sent_as.starts_with(folder))
                 .map(|(_, real)| real);
+
             let target = fs::canonicalize(path).on_path("read", path)?;
             if folder.is_some_and(|folder| {
                 !target.starts_with(folder) && !target.starts_with(&self.here)
@@ -325,16 +341,19 @@ impl LocalFiles {
                 ))
                 .hint("to send such files, name them or use a pattern, such as 'FOLDER/*'"));
             }
+
             moved = moved.or_else(|| {
                 (sent_as != path).then(|| (RawText::from(path), RawText::from(&*sent_as)))
             });
             bytes += self.add_file(path, &sent_as, role)?;
         }
+
         if let Some((path, sent_as)) = moved {
             warn(format!(
                 "{option}: on the cluster, paths start in the working folder: {path} becomes {sent_as}"
             ));
         }
+
         self.groups.push(format!(
             "{} of {option} ({})",
             format_count(found.paths().len() as u64, "file"),
@@ -356,9 +375,11 @@ impl LocalFiles {
         let mut sent: HashSet<PathBuf> = sent
             .map(|file| file.sent.path.as_path().to_owned())
             .collect();
+
         named.retain(|file| file.path.is_file() || file.path.is_dir());
         // A file has the role of its first mention.
         named.sort_by_key(|file| !file.is_whole_word);
+
         let mut seen = HashSet::new();
         for NamedFile {
             path,
@@ -371,6 +392,7 @@ impl LocalFiles {
             let sent_as = self.relocate(&path);
             let is_sent = sent.contains(&sent_as);
             let is_inside = fs::canonicalize(&path).is_ok_and(|real| real.starts_with(&self.here));
+
             if path.is_dir() {
                 if path.is_relative()
                     && is_inside
@@ -404,6 +426,7 @@ impl LocalFiles {
                 ));
             }
         }
+
         Ok(())
     }
 
@@ -472,11 +495,13 @@ fn find_piece_files(
         .shared()
         .map(|template| search.find_shared(template))
         .unwrap_or_default();
+
     let Some(list) = list else { return Ok(files) };
     let mut failure = None;
     let pieces = list
         .read_pieces(false)?
         .map_while(|listed| listed.map_err(|error| failure = Some(error)).ok());
+
     match commands.shared() {
         Some(template) => files.extend(search.find_own_code(template, pieces)),
         // A line that is no valid command fails as a piece.
@@ -495,6 +520,7 @@ fn write_lines(list: &mut PieceList, separator: Separator) -> Result<NamedTempFi
     } else {
         b"\n"
     };
+
     let mut writer = BufWriter::new(copy.as_file());
     for listed in list.read_pieces(false)? {
         writer
@@ -502,6 +528,7 @@ fn write_lines(list: &mut PieceList, separator: Separator) -> Result<NamedTempFi
             .and_then(|()| writer.write_all(end))
             .during(action)?;
     }
+
     writer
         .into_inner()
         .map_err(std::io::IntoInnerError::into_error)

@@ -28,6 +28,7 @@ impl FileWarnings {
         if strays.is_some() {
             self.has_named_strays = true;
         }
+
         let sought = status
             .sought_files
             .iter()
@@ -37,6 +38,7 @@ impl FileWarnings {
         let missed: Vec<String> = sought.map(describe_missed_file).collect();
         self.examined = self.examined.max(status.sought_files.len());
         self.missed += missed.len();
+
         strays
             .into_iter()
             .chain(missed)

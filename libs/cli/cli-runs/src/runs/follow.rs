@@ -77,6 +77,7 @@ async fn await_end(
     let mut is_silent = false;
     let mut printed = 0;
     let mut warnings = super::file_warnings::FileWarnings::default();
+
     loop {
         // In this order, because the progress is final when the task has ended.
         match async {
@@ -87,6 +88,7 @@ async fn await_end(
             Ok((task, status)) => {
                 is_silent = false;
                 status.iter().for_each(|status| progress.show(status));
+
                 let is_newest = task.desired_revision == revision;
                 // Only `marea run` is in the folder from which the files were sent.
                 if ends_with_run
@@ -97,6 +99,7 @@ async fn await_end(
                         progress.line.print(&text);
                     }
                 }
+
                 let ended = match &status {
                     Some(status) if is_newest => status.ended_in_order,
                     _ => 0,
@@ -113,9 +116,11 @@ async fn await_end(
                         Err(failure) => return Err(failure),
                     }
                 }
+
                 if let Some(end) = find_end(&task, revision) {
                     return conclude(&task, end, status);
                 }
+
                 let is_printed = stream.is_none() || printed == ended;
                 let is_current = ends_with_run && is_printed && is_newest;
                 if let Some(status) =
@@ -134,6 +139,7 @@ async fn await_end(
             }
             Err(error) => return Err(error.into()),
         }
+
         tokio::time::sleep((began.elapsed() / 30).clamp(POLL_INTERVALS.0, POLL_INTERVALS.1)).await;
     }
 }

@@ -92,6 +92,7 @@ pub fn list_local_runs(options: &ListOptions, ui: &mut Ui) -> CommandResult {
             Err(error) => report!("warning: {}", error.describe()),
         }
     }
+
     runs.retain(|(status, folder)| {
         options
             .name
@@ -102,9 +103,11 @@ pub fn list_local_runs(options: &ListOptions, ui: &mut Ui) -> CommandResult {
                 .is_none_or(|state| state.eq_ignore_ascii_case(status.phase.as_str()))
             && (ui.format != OutputFormat::Name || folder.as_path() == here)
     });
+
     runs.sort_unstable_by_key(|(status, _)| std::cmp::Reverse(status.start));
     let more = runs.len() > options.limit;
     runs.truncate(options.limit);
+
     let listed: Vec<_> = runs
         .iter()
         .map(|(status, folder)| json!({"folder": folder, "status": status}))
@@ -112,12 +115,14 @@ pub fn list_local_runs(options: &ListOptions, ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(&json!({"runs": listed, "more": more}))? {
         return Ok(());
     }
+
     if more {
         report!(
             "showing the newest {}; for all, add `--limit 0`",
             format_count(runs.len() as u64, "run")
         );
     }
+
     if ui.format == OutputFormat::Name {
         return Ok(runs
             .iter()
@@ -125,6 +130,7 @@ pub fn list_local_runs(options: &ListOptions, ui: &mut Ui) -> CommandResult {
     } else if runs.is_empty() {
         return Ok(ui.print_line("no runs on this computer")?);
     }
+
     let mut table = Table::new(&["NAME", "STATE", "DONE", "FAILED", "SIZE", "AGE", "FOLDER"]);
     for (status, folder) in &runs {
         table.row(vec![
@@ -147,6 +153,7 @@ pub fn list_local_runs(options: &ListOptions, ui: &mut Ui) -> CommandResult {
             .into(),
         ]);
     }
+
     Ok(table.print(ui)?)
 }
 
@@ -160,11 +167,13 @@ pub async fn show_local_run(run: &RunFolder, watches: bool, ui: &mut Ui) -> Comm
         status = run.read_status()?;
     }
     drop(progress);
+
     if ui.print_json_or_yaml(&status)? {
         return Ok(());
     } else if ui.format == OutputFormat::Name {
         return Ok(ui.print_line(&status.name)?);
     }
+
     let age = format_age(status.started(), Timestamp::now());
     ui.print_line(format_args!(
         "run       {} on this computer, started {age} ago",
@@ -192,6 +201,7 @@ pub fn print_run(status: &RunStatus, ui: &mut Ui) -> CommandResult {
             ui.print_line(format_args!("commit    {}", escape_controls(commit)))
         })?;
     }
+
     status
         .describe_computed()
         .iter()
@@ -203,6 +213,7 @@ pub fn print_run(status: &RunStatus, ui: &mut Ui) -> CommandResult {
         }
         None => {}
     }
+
     status
         .waiting
         .iter()
@@ -213,9 +224,11 @@ pub fn print_run(status: &RunStatus, ui: &mut Ui) -> CommandResult {
             escape_controls(&describe_running(piece))
         ))
     })?;
+
     let output = format_bytes(status.output_bytes);
     let files = format_count(status.file_count, "file");
     ui.print_line(format_args!("result    {output} of output, {files}"))?;
+
     let mut lines = describe_run(status);
     lines.extend(
         status

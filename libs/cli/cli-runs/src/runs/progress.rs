@@ -61,6 +61,7 @@ impl StatusLine {
         {
             return;
         }
+
         self.updated = Instant::now();
         let text = escape_controls(&text());
         if !self.is_terminal {
@@ -71,6 +72,7 @@ impl StatusLine {
                 .unwrap_or_default();
             return self.print(&format!("{text}{detail}"));
         }
+
         let (Width(columns), Height(rows)) =
             terminal_size_of(io::stderr()).unwrap_or((Width(80), Height(24)));
         // A line that fills the terminal would wrap, and could not be replaced.
@@ -81,6 +83,7 @@ impl StatusLine {
         } else {
             None
         };
+
         let bar = filled.map(|filled| {
             format!(
                 "{}{} ",
@@ -88,6 +91,7 @@ impl StatusLine {
                 "░".repeat(width - filled as usize)
             )
         });
+
         let details = self
             .details
             .iter()
@@ -98,12 +102,14 @@ impl StatusLine {
             .chain(details)
             .map(|line| cut_line(&line, room))
             .collect();
+
         // The cursor returns to the first line, so that clearing needs no count.
         let back = if lines.len() > 1 {
             format!("\x1b[{}A", lines.len() - 1)
         } else {
             String::new()
         };
+
         self.is_shown = true;
         // Progress that cannot be shown is no reason to end the work.
         let _ =
@@ -181,6 +187,7 @@ impl RunProgress {
             .skip(self.printed_notes)
             .for_each(|note| self.line.print(note));
         self.printed_notes = self.printed_notes.max(status.notes.len());
+
         if let Some(place) = self.place.take_if(|_| status.total > 0) {
             let missing = status.total - status.reused.min(status.total);
             if missing > 0 {
@@ -195,6 +202,7 @@ impl RunProgress {
                 ));
             }
         }
+
         if let Some(waiting) = status
             .waiting
             .as_ref()
@@ -203,9 +211,11 @@ impl RunProgress {
             self.line.print(waiting);
             self.waiting.clone_from(waiting);
         }
+
         if !status.phase.has_ended() {
             self.print_new_causes(&status.failures);
         }
+
         let ended = u64::from(status.done) + u64::from(status.failed);
         let shown = status
             .running
@@ -226,6 +236,7 @@ impl RunProgress {
         if self.began.elapsed() <= SHORT_RUN {
             return;
         }
+
         for failed in failures {
             if self.causes.len() < MAX_EARLY_CAUSES
                 && !self.causes.iter().any(|known| known.is_like(failed))
@@ -253,6 +264,7 @@ pub fn describe_progress(status: &RunStatus) -> String {
         format_number(status.total),
         format_number(status.failed)
     );
+
     match (status.phase, status.rate.zip(status.seconds_left)) {
         _ if status.waiting.is_some()
             && status

@@ -12,6 +12,7 @@ pub fn describe_run(status: &RunStatus) -> Vec<String> {
             None => groups.push(vec![failed]),
         }
     }
+
     let mut lines = vec![];
     for group in groups {
         let labels: Vec<&str> = group.iter().map(|failed| failed.label.as_str()).collect();
@@ -21,6 +22,7 @@ pub fn describe_run(status: &RunStatus) -> Vec<String> {
             last_lines,
             ..
         } = group[0];
+
         let attempts = if *attempts > 1 {
             format!(" ({attempts} attempts)")
         } else {
@@ -29,6 +31,7 @@ pub fn describe_run(status: &RunStatus) -> Vec<String> {
         lines.push(format!("failed: {}: {reason}{attempts}", labels.join("; ")));
         lines.extend(last_lines.iter().map(|line| format!("    {line}")));
     }
+
     if let Some(more @ 1..) = status.failed.checked_sub(status.failures.len() as u32) {
         lines.push(format!("failed: {} more", format_number(more)));
     }
@@ -38,6 +41,7 @@ pub fn describe_run(status: &RunStatus) -> Vec<String> {
             .iter()
             .map(|conflict| format!("same name: {conflict}")),
     );
+
     if status.total > 0 {
         lines.push(format!(
             "{}; {}",
@@ -49,6 +53,7 @@ pub fn describe_run(status: &RunStatus) -> Vec<String> {
         lines.push(cost.describe());
         lines.extend(cost.advice.iter().cloned());
     }
+
     lines.extend(status.large_pieces.iter().map(LargePieces::describe));
     lines.extend(status.error_output.as_ref().map(ErrorOutput::describe));
     lines.extend(status.pipe_errors.as_ref().map(PipeErrors::describe));

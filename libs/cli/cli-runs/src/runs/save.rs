@@ -58,6 +58,7 @@ fn report_outdated(outdated: &[RawText], place: &Path, is_complete: bool, is_pru
         names
     };
     let files = format_count(outdated.len() as u64, "file");
+
     match (outdated, is_complete, is_pruned) {
         ([], ..) => {}
         (_, _, true) => report!("removed {files} of earlier results: {names}"),
@@ -86,12 +87,14 @@ impl Run {
         let overwrites = options.overwrite;
         let is_complete = status.phase == Phase::Done;
         let prunes = options.prune_saved && is_complete;
+
         if !status.has_files() && status.phase.has_ended() && !has_saved(&status.name, place) {
             report!(
                 "warning: the result has no files, so nothing was saved; commands write them to {{out}}"
             );
             return Ok(());
         }
+
         let report = match parse_address("--save", place)? {
             Some(address) => {
                 let saver = BucketSaver::new(
@@ -117,15 +120,18 @@ impl Run {
                 .await?
             }
         };
+
         report!(
             "saved {} in {}",
             format_count(report.saved, "file"),
             place.display()
         );
         report_outdated(&report.outdated, place, is_complete, prunes);
+
         if report.refused == 0 {
             return Ok(());
         }
+
         let reasons: String = report
             .refusals
             .iter()
@@ -137,6 +143,7 @@ impl Run {
             self.option(),
             quote_path(place)
         );
+
         Err(Failure::failed(format!(
             "{} not saved:{reasons}",
             format_count(report.refused, "file")
@@ -171,6 +178,7 @@ impl Run {
                 })
             }
         };
+
         Ok(copying.await.map_err(Failure::failed)??)
     }
 }

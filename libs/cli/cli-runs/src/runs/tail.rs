@@ -39,6 +39,7 @@ impl Run {
                     .read_tails()
                     .into_iter()
                     .find(|tail| is_running && index.is_some_and(|index| tail.covers(index)));
+
                 let Some(live) = live else {
                     let data = folder.open_data()?;
                     return Ok(results::read_tail(
@@ -58,10 +59,12 @@ impl Run {
             tokio::time::sleep(POLL_INTERVAL).await;
             phase = self.read_phase().await?;
         }
+
         let tail = self.read_tail(piece).await?;
         if phase.has_ended() || tail.ending.is_some() {
             return self.print(RunOutput::Log(Some(piece)), ui).await;
         }
+
         if tail.attempt == 0 {
             report!("waiting for piece #{} to begin", tail.index);
         }
@@ -71,6 +74,7 @@ impl Run {
         } else {
             format!("#{}", tail.index)
         };
+
         if io::stdout().is_terminal() {
             self.print_changes(
                 &piece,
@@ -92,14 +96,17 @@ impl Run {
         let mut attempt = None;
         let mut printed = [0; 2];
         let mut is_last = false;
+
         loop {
             let current = (tail.index, tail.pieces, tail.attempt);
             if tail.attempt > 0 && attempt.replace(current).is_some_and(|last| last != current) {
                 report!("--- next attempt");
                 printed = [0; 2];
             }
+
             print_new_part(&tail.stderr, &mut printed[0], output)?;
             print_new_part(&tail.stdout, &mut printed[1], output)?;
+
             if tail.ending.is_some() || is_last {
                 report!(
                     "{}",
@@ -109,6 +116,7 @@ impl Run {
                 );
                 return Ok(());
             }
+
             tokio::time::sleep(POLL_INTERVAL).await;
             // In this order, because the records are complete when the run has ended.
             is_last = self.read_phase().await?.has_ended();

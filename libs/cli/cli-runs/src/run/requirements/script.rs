@@ -46,6 +46,7 @@ pub(super) fn read_metadata(source: &str) -> Result<ScriptPackages, String> {
     if from_start.next().is_none() {
         return Ok(ScriptPackages::default());
     }
+
     let comments: Vec<&str> = from_start
         .map_while(|line| line.strip_prefix("# ").or((line == "#").then_some("")))
         .collect();
@@ -57,11 +58,13 @@ pub(super) fn read_metadata(source: &str) -> Result<ScriptPackages, String> {
         .join("\n")
         .parse()
         .map_err(|error: toml::de::Error| format!("is not valid TOML: {}", error.message()))?;
+
     let Some(dependencies) = table.get("dependencies") else {
         return Ok(ScriptPackages::default());
     };
     let packages = read_lines(dependencies)
         .ok_or("is not valid: expected a list of texts after `dependencies =`")?;
+
     let uv = table.get("tool").and_then(|tool| tool.get("uv"));
     if ["sources", "index"]
         .iter()
@@ -72,12 +75,14 @@ pub(super) fn read_metadata(source: &str) -> Result<ScriptPackages, String> {
                 .to_owned(),
         );
     }
+
     packages.iter().try_for_each(|line| {
         check_line(line).map_err(|reason| format!("is not usable: `{line}` {reason}"))
     })?;
     if packages.is_empty() {
         return Ok(ScriptPackages::default());
     }
+
     let mut lines = Vec::from_iter(
         table
             .get("requires-python")
@@ -85,6 +90,7 @@ pub(super) fn read_metadata(source: &str) -> Result<ScriptPackages, String> {
             .map(|versions| format!("{PYTHON_VERSION_PREFIX}{versions}")),
     );
     lines.extend(packages);
+
     let mut ignored = vec![];
     for (name, value) in uv.and_then(Value::as_table).into_iter().flatten() {
         match translate_setting(name, value) {
@@ -92,6 +98,7 @@ pub(super) fn read_metadata(source: &str) -> Result<ScriptPackages, String> {
             None => ignored.push(format!("`{name}` under [tool.uv]")),
         }
     }
+
     Ok(ScriptPackages {
         text: lines.into_iter().map(|line| line + "\n").collect(),
         ignored,
@@ -128,6 +135,7 @@ fn translate_setting(name: &str, value: &Value) -> Option<Vec<String>> {
         _ if PLAIN_SETTINGS.contains(&name) => format!("{UV_OPTION_PREFIX}--{name}="),
         _ => return None,
     };
+
     let values = match value {
         Value::Array(_) => read_lines(value)?,
         Value::Table(pairs) => pairs
@@ -136,12 +144,14 @@ fn translate_setting(name: &str, value: &Value) -> Option<Vec<String>> {
             .collect::<Option<_>>()?,
         _ => vec![read_line(value)?],
     };
+
     if !prefix.starts_with(UV_OPTION_PREFIX) {
         let checked_prefix = if prefix.starts_with('#') { "" } else { &prefix };
         for value in &values {
             check_line(&format!("{checked_prefix}{value}")).ok()?;
         }
     }
+
     Some(
         values
             .iter()
@@ -177,6 +187,7 @@ pub(super) fn read_locked_versions(text: &str) -> Result<ScriptPackages, String>
         .trim_start_matches('\u{feff}')
         .parse()
         .map_err(|error: toml::de::Error| invalid(error.message()))?;
+
     let mut locked = ScriptPackages::default();
     for package in table
         .get("package")
@@ -187,6 +198,7 @@ pub(super) fn read_locked_versions(text: &str) -> Result<ScriptPackages, String>
             .get("name")
             .and_then(read_line)
             .ok_or_else(|| invalid("a package has no name"))?;
+
         if package
             .get("source")
             .is_some_and(|source| source.get("git").is_some())
@@ -208,5 +220,6 @@ pub(super) fn read_locked_versions(text: &str) -> Result<ScriptPackages, String>
                 .extend([CONSTRAINT_PREFIX, &name, "==", &version, &condition, "\n"]);
         }
     }
+
     Ok(locked)
 }

@@ -51,10 +51,12 @@ impl PieceFileSearch {
                 PiecePath::Plain(path) => vec![path],
                 PiecePath::Pattern(pattern) => list_matches(&pattern),
             });
+
         for path in paths {
             if path.file_name().is_none() || self.files.contains(&path) || is_sent(&path) {
                 continue;
             }
+
             match fs::metadata(&path)
                 .ok()
                 .filter(|about| about.is_file() || about.is_dir())
@@ -93,6 +95,7 @@ fn judge(path: &Path, is_folder: bool, here: &Path) -> Result<(), Option<Refusal
             .any(|name| name.as_encoded_bytes().starts_with(b"."))
     };
     let leaves = path.is_absolute() || path.iter().any(|name| name == "..");
+
     Err(Some(match real.strip_prefix(here) {
         Ok(_) if path.is_absolute() => Refusal::Absolute,
         _ if SYSTEM_FOLDERS.iter().any(|folder| path.starts_with(folder))

@@ -71,6 +71,7 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
                 .map(|(number, (name, bytes))| (name.clone(), (file, number, bytes))),
         );
     }
+
     let mut line = StatusLine::new();
     let fault = upload.find_fault().or_else(|| {
         let is_too_long = serde_json::to_vec(&upload).is_ok_and(|list| list.len() > MAX_BODY_BYTES);
@@ -80,6 +81,7 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
     if let Some(fault) = fault {
         return Err(Failure::usage(format!("the files cannot be sent: {fault}")));
     }
+
     let state = client.announce_upload(&upload).await?;
     let missing: Vec<_> = state
         .missing
@@ -87,6 +89,7 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
         .filter_map(|name| places.get_key_value(name))
         .collect();
     let needed = missing.iter().map(|(_, (.., bytes))| bytes).sum();
+
     let mut done = 0;
     let window = Semaphore::new(PART_BYTES as usize);
     let send = async |(name, (file, number, bytes)): (&String, &(&LocalFile, usize, u64))| {
@@ -100,6 +103,7 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
         }
         Ok::<_, Failure>(*bytes)
     };
+
     let mut sent = std::pin::pin!(
         stream::iter(missing)
             .map(send)
@@ -111,6 +115,7 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
             format!("sent {} of {}", format_bytes(done), format_bytes(needed))
         });
     }
+
     if total > needed {
         line.print(&format!(
             "sent {}; the server had the other {}",

@@ -196,6 +196,7 @@ impl BundleWriter {
             .metadata()
             .map(|about| about.permissions().mode() & PERMISSION_BITS)
             .ok();
+
         for entry in WalkDir::new(folder)
             .follow_root_links(false)
             .sort_by_file_name()
@@ -210,6 +211,7 @@ impl BundleWriter {
                     )));
                 }
             };
+
             let path = RawText::from(entry.path().strip_prefix(folder).unwrap_or(entry.path()));
             if files.len() + folders.len() == MAX_FILES {
                 return Ok(Err(format!(
@@ -217,6 +219,7 @@ impl BundleWriter {
                     format_number(MAX_FILES as u64)
                 )));
             }
+
             if entry.file_type().is_dir() {
                 let mode = entry
                     .metadata()
@@ -231,11 +234,13 @@ impl BundleWriter {
                 }
                 continue;
             }
+
             if !entry.file_type().is_file() || path.0.is_empty() {
                 return Ok(Err(format!(
                     "{{out}}/{path} is a link or a device; only files and folders are kept"
                 )));
             }
+
             let (file, about) =
                 match File::open(entry.path()).and_then(|file| Ok((file.metadata()?, file))) {
                     Ok((about, file)) => (file, about),
@@ -246,6 +251,7 @@ impl BundleWriter {
                         )));
                     }
                 };
+
             let begin = self.length;
             self.append_from(file.take(about.len()))?;
             let bytes = self.length - begin;
@@ -257,6 +263,7 @@ impl BundleWriter {
                 mode: Some(mode),
             });
         }
+
         record.files = files;
         record.folders = folders;
         Ok(Ok(()))
@@ -279,6 +286,7 @@ impl OutputJoiner {
             heading_hash,
             ..
         } = *record;
+
         let before = if heading_bytes > 0 {
             self.heading.replace(heading_hash)
         } else {
@@ -291,6 +299,7 @@ impl OutputJoiner {
         } else {
             0
         };
+
         Extent {
             offset: stdout.offset + skipped,
             bytes: stdout.bytes - skipped,

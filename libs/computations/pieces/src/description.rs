@@ -246,6 +246,7 @@ impl RunDescription {
             .from
             .as_ref()
             .map(|name| Source::Earlier(name.text().to_owned()));
+
         let fallback = if options.grid.is_empty() && !options.once {
             Source::Files
         } else {
@@ -257,6 +258,7 @@ impl RunDescription {
             .or(earlier)
             .or(files)
             .unwrap_or(fallback);
+
         let work = match (options.call.as_ref().and_then(Parsed::value), options.batch) {
             _ if options.commands => Work::Listed,
             (Some(function), _) => Work::Call(function.clone()),
@@ -264,6 +266,7 @@ impl RunDescription {
             (None, Some(size)) => Work::Batch(command, size),
             (None, None) => Work::Command(command),
         };
+
         let grid = Grid(
             options
                 .grid
@@ -272,6 +275,7 @@ impl RunDescription {
                 .cloned()
                 .collect(),
         );
+
         Self {
             name,
             source,
@@ -310,6 +314,7 @@ impl RunDescription {
                 ]))?
             }
         };
+
         Ok(PieceCommands::Same(Box::new(template)))
     }
 
@@ -327,6 +332,7 @@ impl RunDescription {
                 "",
             ));
         }
+
         let (message, hint) = match (&self.work, &self.source) {
             (work, _) if options.concurrency.is_some() && !work.is_call() => (
                 "--concurrency needs --call",
@@ -365,6 +371,7 @@ impl RunDescription {
             }
             _ => return Ok(()),
         };
+
         Err(Error::invalid(message, hint))
     }
 
@@ -430,6 +437,7 @@ impl RunDescription {
                     .for_each(|_| signature.add("--batch", &()));
             }
         }
+
         // Whether the folder is appended depends on the earlier run.
         if commands.shared().is_some_and(Template::uses_inputs) {
             signature.add("the folder of --from in the command", &());
@@ -440,6 +448,7 @@ impl RunDescription {
         if self.options.output_heading {
             signature.add("--output-heading", &());
         }
+
         if !self.options.collect.is_empty() {
             signature.add(
                 "--collect",
@@ -451,6 +460,7 @@ impl RunDescription {
                     .collect::<Vec<_>>(),
             );
         }
+
         signature.add("a value of --set", &self.options.collect_variables());
         match kind {
             PieceKind::Rows(columns) if self.source == Source::Rows => {

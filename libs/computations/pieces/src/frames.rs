@@ -80,11 +80,13 @@ impl<'f> FrameReader<'f> {
         if !read_bytes(&mut self.reader, HEAD_BYTES, &mut self.body)? {
             return Ok(None);
         }
+
         let number =
             |at: usize| u32::from_le_bytes(std::array::from_fn(|byte| self.body[at + byte]));
         let is_format1 = number(0) & FORMAT_2_BIT == 0;
         let length = (number(0) & !FORMAT_2_BIT) as usize;
         let checksum = number(4);
+
         // After a power loss, a file may end with zeros.
         if !(1..=MAX_VALUE_BYTES).contains(&length)
             || !read_bytes(&mut self.reader, length, &mut self.body)?
@@ -92,6 +94,7 @@ impl<'f> FrameReader<'f> {
         {
             return Ok(None);
         }
+
         self.offset += (HEAD_BYTES + length) as u64;
         if is_format1 {
             T::take_format1(&self.body).map(|(value, _)| Some(value.into()))

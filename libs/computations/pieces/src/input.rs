@@ -63,6 +63,7 @@ impl PieceInput {
             folders,
             ..
         } = record;
+
         Record {
             id,
             start,
@@ -117,6 +118,7 @@ impl PieceInput {
                     .unwrap_or_default()
             }
         };
+
         let mut heading = vec![];
         open_whole(data, place)
             .and_then(|mut reader| reader.read_to_end(&mut heading))
@@ -144,6 +146,7 @@ impl PieceInput {
                 })
                 .during(READ_INPUT);
         };
+
         let mut hash = Xxh3Default::new();
         for (offset, bytes) in [(0, chunk.heading_bytes), (chunk.offset, chunk.bytes)] {
             let reader = data
@@ -155,6 +158,7 @@ impl PieceInput {
                 .during(READ_INPUT)?;
             copy(reader.take(bytes), output, &mut |bytes| hash.update(bytes)).during(READ_INPUT)?;
         }
+
         if hash.digest() != chunk.hash {
             let message = "the file of --chunks has changed since the run began";
             return Err(Error::invalid(
@@ -171,9 +175,11 @@ impl PieceInput {
         if self.list_records().is_empty() {
             return Ok(());
         }
+
         std::fs::create_dir_all(folder).on_path("create", folder)?;
         let mut saver = Saver::open(folder, false)?;
         let mut merger = FileMerger::default();
+
         for (position, record) in (0..).zip(self.list_records()) {
             for (file, place) in record.list_files() {
                 let (path, _) = merger.place(position, &file.path);
@@ -182,11 +188,13 @@ impl PieceInput {
                 })?;
             }
         }
+
         let mut folders = self
             .list_records()
             .iter()
             .flat_map(|record| &record.folders);
         folders.try_for_each(|folder| saver.save_folder(&folder.path, folder.mode))?;
+
         saver
             .finish()
             .refusals

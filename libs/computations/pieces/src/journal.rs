@@ -110,6 +110,7 @@ impl JournalIndex {
             });
             length = reader.offset;
         }
+
         entries.sort_unstable_by_key(|entry| {
             (
                 u128::from_be_bytes(entry.id.0),
@@ -117,11 +118,13 @@ impl JournalIndex {
                 Reverse(entry.offset),
             )
         });
+
         let all = entries.len();
         entries.dedup_by(|older, newer| {
             (older.id, older.edition) == (newer.id, newer.edition)
                 && (newer.is_success || !older.is_success)
         });
+
         Ok(Self {
             file,
             length,

@@ -124,6 +124,7 @@ impl PieceCounter {
         let index = self.count;
         check_piece(&piece, index, MAX_PIECES)?;
         self.count += 1;
+
         let hash = piece.hash_values();
         let seen = self
             .occurrences
@@ -134,6 +135,7 @@ impl PieceCounter {
         } else {
             std::mem::replace(seen, *seen + 1)
         };
+
         Ok(ListedPiece {
             index,
             id: identify(hash, number),
@@ -229,11 +231,13 @@ impl PieceList {
             .filter(|equal| equal.len() > 1);
         // Equal pieces all run, so each needs an id of its own.
         let mut occurrences: HashMap<u64, u32> = repeated.map(|equal| (equal[0], 0)).collect();
+
         let mut reader = FrameReader::new(&self.file);
         let has_input = self.kind.has_input();
         Ok((0..self.count()).map(move |index| {
             let piece: Piece = read_next(&mut reader)?;
             let input = has_input.then(|| read_next(&mut reader)).transpose()?;
+
             let hash = piece.hash_values();
             let seen = occurrences.get_mut(&PieceId::from_hash(hash.clone()).to_number());
             let occurrence = seen.map_or(0, |seen| std::mem::replace(seen, *seen + 1));

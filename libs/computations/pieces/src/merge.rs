@@ -54,6 +54,7 @@ impl FileMerger {
                 index
             };
             placed.push(part);
+
             loop {
                 let hash = PieceId::from_hash(Sha256::new_with_prefix(
                     placed.as_os_str().as_encoded_bytes(),
@@ -67,11 +68,13 @@ impl FileMerger {
                     self.owners.insert(key, owner);
                     break;
                 };
+
                 conflict.get_or_insert_with(|| Conflict {
                     path: placed.as_path().into(),
                     first,
                     second: index,
                 });
+
                 let mut name = OsString::from(placed.file_stem().unwrap_or_default());
                 name.push(format!(".piece-{index}"));
                 placed
@@ -81,6 +84,7 @@ impl FileMerger {
                 placed.set_file_name(name);
             }
         }
+
         (placed.as_path().into(), conflict)
     }
 }

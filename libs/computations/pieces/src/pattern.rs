@@ -45,12 +45,14 @@ pub fn visit_matches(
             "",
         )
     })?;
+
     for word in words {
         let parts: Vec<&[u8]> = word
             .split(|byte| *byte == b'/')
             .filter(|part| !part.is_empty())
             .collect();
         let has_wildcard = parts.iter().any(|part| has_wildcard(part));
+
         let mut search = Search {
             wants_folders: word.ends_with(b"/"),
             has_wildcard,
@@ -82,6 +84,7 @@ pub fn matches_key(pattern: &[u8], key: &str) -> bool {
             }
         }
     }
+
     let mut parts: Vec<&[u8]> = pattern
         .split(|byte| *byte == b'/')
         .filter(|part| !part.is_empty())
@@ -149,6 +152,7 @@ impl Search<'_> {
                 .unwrap_or_default()
                 .as_encoded_bytes()
                 .starts_with(b".");
+
             if kind.is_dir() && !is_hidden {
                 self.visit_tree(&path, rest, enters_links)?;
             } else if path.is_dir() && !is_hidden && enters_links && rest != [b"*"] {
@@ -275,6 +279,7 @@ fn match_brackets(pattern: &[char], character: char) -> Option<(bool, usize)> {
             .windows(2)
             .position(|pair| pair == [':', ']'])
             .filter(|end| *end >= 2);
+
         let (matches, length) = match (&pattern[at..], class_end) {
             ([], _) => return None,
             ([']', ..], _) if at > first => return Some((is_member != is_negated, at + 1)),
@@ -286,6 +291,7 @@ fn match_brackets(pattern: &[char], character: char) -> Option<(bool, usize)> {
             ([low, '-', high, ..], _) if *high != ']' => ((*low..=*high).contains(&character), 3),
             ([member, ..], _) => (*member == character, 1),
         };
+
         is_member |= matches;
         at += length;
     }
@@ -329,6 +335,7 @@ pub fn expand_braces(text: &[u8], limit: usize) -> Option<Vec<Vec<u8>>> {
             }
             None => words.push(text.clone()),
         }
+
         if words.len() + pending.len() > limit {
             return None;
         }
@@ -347,6 +354,7 @@ fn read_alternatives(text: &[u8], limit: usize) -> Option<(Vec<Vec<u8>>, usize)>
             b'}' => depth -= 1,
             _ => {}
         }
+
         if depth == 0 && alternatives.is_empty() {
             return Some((
                 list_sequence(std::str::from_utf8(&text[1..at]).ok()?, limit)?,
@@ -369,6 +377,7 @@ fn list_sequence(text: &str, limit: usize) -> Option<Vec<Vec<u8>>> {
     let (first, rest) = text.split_once("..")?;
     let (last, step) = rest.split_once("..").unwrap_or((rest, "1"));
     let step = usize::try_from(step.parse::<i64>().ok()?.unsigned_abs().max(1)).ok()?;
+
     let count = |from: i64, to: i64| {
         let steps = (0..=from.abs_diff(to)).step_by(step).take(limit + 1);
         steps.map(move |by| {
@@ -379,6 +388,7 @@ fn list_sequence(text: &str, limit: usize) -> Option<Vec<Vec<u8>>> {
             }
         })
     };
+
     if let ([from], [to]) = (first.as_bytes(), last.as_bytes())
         && from.is_ascii_alphabetic()
         && to.is_ascii_alphabetic()
@@ -389,6 +399,7 @@ fn list_sequence(text: &str, limit: usize) -> Option<Vec<Vec<u8>>> {
                 .collect(),
         );
     }
+
     let is_padded = [first, last]
         .iter()
         .any(|end| end.len() > 1 && end.starts_with('0'));
@@ -397,6 +408,7 @@ fn list_sequence(text: &str, limit: usize) -> Option<Vec<Vec<u8>>> {
     } else {
         0
     };
+
     Some(
         count(first.parse().ok()?, last.parse().ok()?)
             .map(|number| format!("{number:0width$}").into_bytes())

@@ -136,6 +136,7 @@ pub fn write_output_range(
             .transpose()?;
         last.iter().for_each(|record| _ = joiner.select(record));
     }
+
     for state in data.read_pieces_from(pieces.start).take(pieces.len()) {
         if let Some(record) = state?.record.filter(Record::is_success) {
             copy_extent(data, joiner.select(&record), &mut output)?;
@@ -219,6 +220,7 @@ pub fn save_files(data: &dyn RunData, saver: &mut impl FileSink) -> Result<()> {
 pub fn write_archive(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
     let mut archive = tar::Builder::new(BufWriter::with_capacity(BUFFER_BYTES, output));
     let now = jiff::Timestamp::now().as_second().unsigned_abs();
+
     visit_files(data, &mut |file| {
         let mut header = tar::Header::new_gnu();
         header.set_size(file.place.bytes);
@@ -238,6 +240,7 @@ pub fn write_archive(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
             .append_data(&mut header, file.path.as_path(), content)
             .during(COPY)
     })?;
+
     visit_folders(data, |folder| {
         let mut header = tar::Header::new_gnu();
         header.set_entry_type(tar::EntryType::Directory);
@@ -248,6 +251,7 @@ pub fn write_archive(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
             .append_data(&mut header, folder.path.as_path(), io::empty())
             .during(COPY)
     })?;
+
     archive
         .into_inner()
         .and_then(|mut output| output.flush())

@@ -143,12 +143,14 @@ impl Saver {
             .create(true)
             .open(path)
             .on_path("write", path)?;
+
         let mut bytes = vec![];
         inventory.read_to_end(&mut bytes).on_path("read", path)?;
         let (entries, rest) = bytes.as_chunks::<ENTRY_BYTES>();
         inventory
             .set_len((bytes.len() - rest.len()) as u64)
             .on_path("write", path)?;
+
         let half = |entry: &[u8; ENTRY_BYTES], at: usize| {
             u64::from_le_bytes(std::array::from_fn(|byte| entry[at + byte]))
         };
@@ -157,6 +159,7 @@ impl Saver {
             .map(|entry| (half(entry, 0), half(entry, 8)))
             .collect();
         entries.sort_unstable();
+
         (self.owners, self.written) = entries
             .into_iter()
             .partition(|(_, second)| second >> 32 == OWNER_MARK);
@@ -204,6 +207,7 @@ impl Saver {
         } else {
             0
         };
+
         let entries = WalkDir::new(&self.path)
             .min_depth(1)
             .into_iter()
@@ -222,6 +226,7 @@ impl Saver {
                 .then_some(path)
             })
             .collect();
+
         outdated.sort_unstable();
         outdated
     }
@@ -253,6 +258,7 @@ impl FileSink for Saver {
         let source = source.map_or(0, |extent| {
             hash_numbers(&[], &[extent.bundle, extent.offset, extent.bytes])
         });
+
         let saved = self.open_parent(path).and_then(|parent| {
             let (folder, name) = match parent {
                 Ok(parent) => parent,
@@ -262,6 +268,7 @@ impl FileSink for Saver {
                 let written = self.write_file(&Target { path, folder: &folder, name }, permissions, source, open)?;
                 return Ok(written.map_err(str::to_owned));
             };
+
             let other_path = RawText::from(&*path.as_path().with_file_name(&other_name));
             let target = Target { path: &other_path, folder: &folder, name: &other_name };
             let outcome =
@@ -270,6 +277,7 @@ impl FileSink for Saver {
                 "differs from another file only in case, which this disk ignores; {other_path} is {outcome}"
             )))
         });
+
         let is_saved = self.note_refusal(path, saved)?;
         if is_saved {
             self.report.saved += 1;
@@ -319,6 +327,7 @@ impl Saver {
             (Some(parent), Some(name)) if is_inside => (parent, name),
             _ => return Ok(Err("would be outside the folder")),
         };
+
         let mut folder = self.root.try_clone()?;
         for part in parent {
             mkdirat(&folder, part, Mode::from_raw_mode(0o777)).or_else(|error| {
@@ -328,6 +337,7 @@ impl Saver {
                     Err(error)
                 }
             })?;
+
             let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
             folder = match openat(&folder, part, flags, Mode::empty()) {
                 Err(Errno::LOOP | Errno::NOTDIR) => return Ok(Err("is below a link or a file")),
@@ -348,6 +358,7 @@ impl Saver {
             Err(Errno::NOENT) => None,
             about => Some(about?),
         };
+
         let known = existing.as_ref().map(|about| hash_file(target.path, about));
         if known.is_some_and(|known| {
             source != 0 && self.written.binary_search(&(known, source)).is_ok()
@@ -355,6 +366,7 @@ impl Saver {
             self.kept.extend(known);
             return Ok(Ok(()));
         }
+
         let is_own = known.is_some_and(|known| self.has_written(known));
         let may_replace = is_own || self.overwrites;
         match existing.map(|about| FileType::from_raw_mode(about.st_mode)) {
@@ -363,8 +375,10 @@ impl Saver {
             Some(_) if may_replace => {}
             Some(_) => return Ok(Err("is a link or a device")),
         }
+
         let mut part = PartFile::create(target.folder, permissions)?;
         io::copy(&mut open()?, &mut part.file)?;
+
         if existing.is_some() && !may_replace {
             let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
             let other = openat(target.folder, target.name, flags, Mode::empty()).map(File::from);
@@ -375,6 +389,7 @@ impl Saver {
                 Err("exists with other content, which this run did not write")
             });
         }
+
         if let Some(mut inventory) = self.inventory.as_ref() {
             let file = hash_file(target.path, &fstat(&part.file)?);
             inventory.write_all(
@@ -383,6 +398,7 @@ impl Saver {
                     .concat(),
             )?;
         }
+
         part.publish(target.name, may_replace).map(Ok)
     }
 }
@@ -407,6 +423,7 @@ impl<'f> PartFile<'f> {
                 Mode::from_raw_mode(if is_executable { 0o777 } else { 0o666 })
             }
         };
+
         let file = openat(
             folder,
             &name,
@@ -418,6 +435,7 @@ impl<'f> PartFile<'f> {
             name: Some(name),
             file: file.into(),
         };
+
         if let Permissions::Exact(mode) = permissions {
             set_mode(&part.file, mode)?;
         }

@@ -37,12 +37,14 @@ impl Signature {
         let common = self
             .list_names()
             .filter(|name| earlier.0.contains_key(*name));
+
         // Another command may also name other files, so it comes first.
         let changed = [Self::COMMAND]
             .into_iter()
             .chain(common)
             .find(differs)
             .map(|name| format!("{name} has changed"));
+
         changed
             .or_else(|| {
                 self.list_names()

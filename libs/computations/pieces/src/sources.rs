@@ -49,11 +49,13 @@ impl FromStr for NumberRange {
         } else {
             1
         };
+
         let (first, last) = first
             .parse()
             .ok()
             .zip(last.parse().ok())
             .ok_or_else(expected)?;
+
         if first > last {
             return Err(format!(
                 "{first} is above {last}; expected the lower number first"
@@ -106,6 +108,7 @@ pub fn check_earlier_run(name: &str, status: &RunStatus) -> Result<()> {
             ("is incomplete, and in progress", "wait for its end")
         }
     };
+
     let state = match &status.error {
         Some(error) if status.done == status.total => error.clone(),
         _ => status.describe_counts(),

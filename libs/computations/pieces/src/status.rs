@@ -369,6 +369,7 @@ impl RunStatus {
         let Some(failed) = self.failures.first() else {
             return error.to_owned();
         };
+
         let line = failed
             .last_lines
             .last()
@@ -376,6 +377,7 @@ impl RunStatus {
         let line = line
             .map(|line| format!(": {}", line.trim()))
             .unwrap_or_default();
+
         if error.contains(&failed.reason) {
             format!("{error}{line}")
         } else {

@@ -136,6 +136,7 @@ impl Template {
     pub fn for_batches(command: &CommandLine, kind: &PieceKind) -> Result<Self> {
         let mut template = Self::for_pieces(command, kind)?;
         template.name_inner_shells();
+
         let mut varying = (0..template.parsed.slots.len())
             .filter(|at| template.parsed.slots[*at].placeholder.varies());
         if template.is_shell
@@ -150,6 +151,7 @@ impl Template {
                 "to handle them one by one, write: for f in {}; do … || exit; done",
             ));
         }
+
         let has_several = list_commands(&template.parsed.statements).any(|command| {
             let varying = command.words.iter().filter(|word| {
                 word.slots
@@ -165,6 +167,7 @@ impl Template {
                 "loop over the pieces, as in --shell 'for f in {}; do … || exit; done', or use --persistent or --call",
             ));
         }
+
         Ok(template)
     }
 
@@ -254,6 +257,7 @@ impl Template {
             CommandLine::Words(words) => parse_words(words, vocabulary)?,
             CommandLine::Shell(text) => parse_text(text.0.trim_ascii(), vocabulary)?,
         };
+
         let is_shell = matches!(command, CommandLine::Shell(_));
         let mut template = Self {
             kind,
@@ -263,9 +267,11 @@ impl Template {
             out_paths: OutPaths::default(),
             shell_names: vec![],
         };
+
         for placeholder in vocabulary.list_appended(&template.parsed.slots) {
             template.append_value(Slot::new(placeholder, true, Quoting::None))?;
         }
+
         list_commands(&template.parsed.statements)
             .try_for_each(|command| refuse_values_as_code(&command.words))?;
         if is_shell {
@@ -284,6 +290,7 @@ impl Template {
         } else {
             None
         };
+
         let Some(Statement::Command(command)) = last else {
             // Such a command may need only the standard input.
             if slot.placeholder == Placeholder::Inputs {
@@ -295,6 +302,7 @@ impl Template {
                 hint,
             ));
         };
+
         let source = format!("{{{number}}}").into_bytes();
         command.words.push(Word {
             atoms: vec![Atom::Slot(number)],
@@ -302,6 +310,7 @@ impl Template {
             slots: number..number + 1,
         });
         self.parsed.slots.push(slot);
+
         if self.is_shell {
             self.words[0].extend([Token::Text(b" ".to_vec()), Token::Slot(number)]);
         } else {
@@ -432,6 +441,7 @@ fn parse_words(words: &[RawText], vocabulary: Vocabulary<'_>) -> Result<ParsedCo
             "expected a program and its arguments",
         ));
     }
+
     let mut parsed = ShellText {
         is_open_ended: true,
         ..ShellText::default()
@@ -440,6 +450,7 @@ fn parse_words(words: &[RawText], vocabulary: Vocabulary<'_>) -> Result<ParsedCo
         .iter()
         .map(|word| parse_word(&word.0, vocabulary, &mut parsed.slots));
     let words = words.collect::<Result<Vec<Word>>>()?;
+
     let tokens = words
         .iter()
         .map(|word| {
@@ -452,6 +463,7 @@ fn parse_words(words: &[RawText], vocabulary: Vocabulary<'_>) -> Result<ParsedCo
                 .collect()
         })
         .collect();
+
     parsed.statements.push(Statement::Command(SimpleCommand {
         words,
         ..SimpleCommand::default()
@@ -477,6 +489,7 @@ fn parse_word(text: &[u8], vocabulary: Vocabulary<'_>, slots: &mut Vec<Slot>) ->
         }
         at += length;
     }
+
     Ok(Word {
         atoms,
         source: text.to_vec(),

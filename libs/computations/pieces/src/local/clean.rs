@@ -70,6 +70,7 @@ impl RunFolder {
         if status.phase != Phase::Done {
             return Ok(false);
         }
+
         let data = self.open_data()?;
         let used = measure_use(&data)?;
         let whole: HashSet<u64> = used
@@ -81,6 +82,7 @@ impl RunFolder {
                     .is_ok_and(|about| about.len() == used[number])
             })
             .collect();
+
         let number = FIRST_COPY_NUMBER + jiff::Timestamp::now().as_microsecond().unsigned_abs();
         let mut bundle = BundleWriter::create(&self.bundle_path(number), number)?;
         let mut places = vec![];
@@ -95,6 +97,7 @@ impl RunFolder {
             } else {
                 record.stdout
             });
+
             if is_moved {
                 let outputs = open_whole(
                     &data,
@@ -106,11 +109,13 @@ impl RunFolder {
                 bundle.append_from(outputs.during("read the outputs of a piece")?)?;
             }
         }
+
         bundle
             .file()
             .sync_data()
             .on_path("write", &self.bundle_path(number))?;
         sync_folder(&self.join("bundles"))?;
+
         // Without these places, readers search the records.
         let listed = std::mem::take(&mut status.files).len();
         self.write_status(&status)?;
@@ -120,6 +125,7 @@ impl RunFolder {
         self.replace_journal(
             records.map(|record: Result<Record>| record.map_err(io::Error::other)),
         )?;
+
         let files = list_first_files(&self.open_data()?, listed)?;
         self.write_status(&RunStatus {
             files,

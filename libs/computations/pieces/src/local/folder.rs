@@ -186,9 +186,11 @@ impl RunFolder {
         entries
             .filter(|entry| !is_lock_file(&entry.file_name()))
             .for_each(|entry| remove_folder(&entry.path()));
+
         self.remove_file(LOCK_FILE)?;
         // NFS keeps a removed file under another name until a moment after it is closed.
         drop(lock);
+
         let began = Instant::now();
         loop {
             match fs::remove_dir(&self.path) {

@@ -74,6 +74,7 @@ pub(super) fn take_lock(folder: &Path, name: &str) -> Result<RunLock> {
             .create(true)
             .open(&path)
             .on_path("write", &path)?;
+
         let inode = |about: io::Result<fs::Metadata>| about.map(|about| about.ino()).ok();
         let mut other = None;
         match file.try_lock() {
@@ -103,6 +104,7 @@ pub(super) fn take_lock(folder: &Path, name: &str) -> Result<RunLock> {
             Err(TryLockError::Error(error)) => return Err(error).on_path("lock", &path),
             _ => {}
         }
+
         if began.elapsed() >= LOCK_TIMEOUT {
             let mut hint =
                 "wait for its end, stop it there with Ctrl-C, or use another name".to_owned();
@@ -117,6 +119,7 @@ pub(super) fn take_lock(folder: &Path, name: &str) -> Result<RunLock> {
                 hint,
             ));
         }
+
         // Two processes that have seen each other must not try again at the same time.
         std::thread::sleep(LOCK_PAUSE + Duration::from_millis(u64::from(std::process::id() % 16)));
     }

@@ -26,6 +26,7 @@ pub fn list_landmarks(folder: &Path) -> Vec<u64> {
         })
         .collect();
     entries.sort_unstable();
+
     // The system gives the inode of a deleted folder to the next one, but not its time of birth.
     let own = fs::metadata(folder)
         .ok()
@@ -44,6 +45,7 @@ impl LocalRuns {
                 .rsplit_once('-')
                 .is_some_and(|(own, _)| own == name)
         });
+
         let moved = runs.filter_map(|run| {
             let description = run.read_description().ok()??;
             let is_here = |marks: &[u64]| {
@@ -56,6 +58,7 @@ impl LocalRuns {
             let has_left = !is_here(&list_landmarks(description.working_folder.as_path()));
             (is_here(&landmarks) && has_left).then_some((description.start, run))
         });
+
         moved.max_by_key(|(start, _)| *start).map(|(_, run)| run)
     }
 
@@ -74,6 +77,7 @@ impl LocalRuns {
         else {
             return Ok((own, None));
         };
+
         let note = format!(
             "this folder was {}, so the results from there count",
             moved.read_working_folder()?
@@ -81,6 +85,7 @@ impl LocalRuns {
         if !may_move {
             return Ok((moved, Some(note)));
         }
+
         let _lock = moved.lock(name)?;
         crate::remove_folder(own.path());
         fs::rename(moved.path(), own.path()).on_path("move", moved.path())?;
@@ -96,12 +101,14 @@ impl LocalRuns {
         let Ok(here) = std::env::current_dir() else {
             return;
         };
+
         let earlier = self
             .locate(&here, name)
             .read_description()
             .ok()
             .flatten()
             .and_then(|run| run.earlier_folder);
+
         if let Some((earlier, below)) = earlier.zip(folder.strip_prefix(&here).ok()) {
             // Without the list, saving only refuses to replace files.
             let _ = fs::rename(

@@ -251,15 +251,18 @@ impl RunFolder {
                 );
             }
         });
+
         let mut offsets: Vec<u64> = latest.into_values().flatten().collect();
         offsets.sort_unstable();
         offsets.dedup();
+
         let mut kept = vec![];
         for origin in offsets.into_iter().filter_map(|offset| log.read(offset)) {
             origin.reads.iter().for_each(|part| sets.add(part));
             sets.add_environment(origin.environment);
             append_frame(&mut kept, &origin);
         }
+
         if kept.len() as u64 == log.length {
             Ok(())
         } else {

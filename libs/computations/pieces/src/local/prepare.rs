@@ -55,6 +55,7 @@ impl RunFolder {
         let new = self.join("journal.new");
         self.remove_file("journal.new")?;
         let mut journal = Journal::resume(&open_index(&new)?).on_path("write", &new)?;
+
         let mut needed = HashSet::new();
         let mut sets = NeededSets::default();
         let records = records.inspect(|record| {
@@ -67,14 +68,17 @@ impl RunFolder {
                     .for_each(|observed| sets.add(observed));
             }
         });
+
         journal.append_all(records).on_path("write", &new)?;
         journal
             .sync()
             .and_then(|()| fs::rename(&new, self.join("journal")))
             .on_path("write", &new)?;
         self.sync_entries()?;
+
         self.compact_origins(&mut sets)?;
         sets.drop_others(self)?;
+
         let folder = self.join("bundles");
         for entry in fs::read_dir(&folder).on_path("read", &folder)?.flatten() {
             let number = entry

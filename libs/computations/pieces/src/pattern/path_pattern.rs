@@ -49,6 +49,7 @@ impl PathPattern {
                 }
             }
         }
+
         self.words.iter().any(|parts| matches(parts, path.iter()))
     }
 

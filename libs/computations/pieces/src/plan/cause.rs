@@ -104,6 +104,7 @@ impl Cause {
             (false, true) => (format!("the output {}", self.path), "has", "is"),
             (false, false) => (self.path.to_string(), "has", "is"),
         };
+
         match self.kind {
             CauseKind::Changed | CauseKind::OutputChanged => format!("{subject} {has} changed"),
             CauseKind::Touched => {

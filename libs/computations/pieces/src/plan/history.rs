@@ -247,6 +247,7 @@ impl History {
         let Some(at) = self.editions.iter().position(|edition| edition.id == id) else {
             return;
         };
+
         let own = Edition {
             completed: Some(start),
             ..self.editions.remove(at)
@@ -254,6 +255,7 @@ impl History {
         self.editions.retain(|edition| {
             edition.signature != own.signature || edition.variables != own.variables
         });
+
         let completed = self
             .editions
             .iter()
@@ -265,6 +267,7 @@ impl History {
                 || Some(other.used) == used
                 || (completed.is_some() && other.completed == completed)
         });
+
         self.editions.push(own);
     }
 

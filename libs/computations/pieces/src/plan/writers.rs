@@ -131,6 +131,7 @@ impl Writers {
                         .iter()
                         .filter(|other| matches!(other.usage, Usage::Write | Usage::Append))
                         .any(|output| output.path.as_path().starts_with(seen.path.as_path()));
+
                 let before = find_seen(before, &seen.path).and_then(|before| before.state);
                 let change = match seen.usage {
                     Usage::Unfollowed => return None,
@@ -138,6 +139,7 @@ impl Writers {
                     _ if self.is_log(&seen) => return None,
                     _ => self.explain_change(record, &seen, before, is_expected),
                 };
+
                 let counts = seen.state.is_some() && (seen.usage.has_content() || !seen.is_shared);
                 (counts || change != Change::None).then_some(SeenPath { change, ..seen })
             })
@@ -155,6 +157,7 @@ impl Writers {
             before.map(|state| state.identify()) != seen.state.map(|state| state.identify());
         let is_touched =
             before.map(Fingerprint::identify_write) != seen.state.map(Fingerprint::identify_write);
+
         let word = self.words.entry(seen.word).or_default();
         word.pieces += 1;
         if is_touched && seen.usage != Usage::Input {
@@ -165,6 +168,7 @@ impl Writers {
             if seen.usage == Usage::Read && (is_regular || (is_created && !seen.is_shared)) {
                 self.written_words.insert(seen.word);
             }
+
             let has_grown = before
                 .zip(seen.state)
                 .is_some_and(|(before, after)| after.bytes > before.bytes);
@@ -173,6 +177,7 @@ impl Writers {
                 return Change::Written;
             }
         }
+
         if differs {
             self.unexplained.insert(seen.word, seen.clone());
             Change::Unexplained
@@ -197,6 +202,7 @@ impl Writers {
         } else {
             None
         };
+
         let is_repeated =
             path.rounds.count >= 2 && (path.was_created || seen.usage == Usage::Write);
         let is_continued =

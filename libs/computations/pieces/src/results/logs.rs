@@ -44,6 +44,7 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
         Some(index) if wanted.starts_with('#') => index.saturating_sub(MAX_BATCH_PIECES),
         _ => 0,
     };
+
     for state in data.read_pieces_from(first) {
         let state = state?;
         let piece = &state.listed.piece;
@@ -53,6 +54,7 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
             Some(first) if follows => first.clone(),
             _ => state.clone(),
         };
+
         if path == Path::new(wanted.strip_prefix("./").unwrap_or(wanted))
             || [piece.label(), piece.label().replace(", ", ",")]
                 .iter()
@@ -65,15 +67,18 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
         } else if index == Some(state.listed.index) {
             by_index = Some(select());
         }
+
         if !follows {
             first_of_batch = Some(state);
         }
     }
+
     let joined = if wanted.trim_start_matches('-') == "join" {
         data.joined().cloned().map(LoggedStep::Join)
     } else {
         None
     };
+
     by_name
         .or(by_index)
         .map(LoggedStep::Piece)
@@ -95,6 +100,7 @@ pub fn read_tail(data: &dyn RunData, step: &LoggedStep) -> Result<PieceTail> {
     } else {
         0
     };
+
     let Some(record) = step.record() else {
         let own = data
             .read_tails(Some(index))?
@@ -105,6 +111,7 @@ pub fn read_tail(data: &dyn RunData, step: &LoggedStep) -> Result<PieceTail> {
             ..PieceTail::default()
         }));
     };
+
     let read_end = |extent: Extent| {
         let offset = extent.bytes.saturating_sub(TAIL_BYTES as u64);
         let mut text = vec![];
@@ -121,6 +128,7 @@ pub fn read_tail(data: &dyn RunData, step: &LoggedStep) -> Result<PieceTail> {
             text: RawText(text),
         })
     };
+
     Ok(PieceTail {
         index,
         pieces: record.batch.map_or(1, |batch| batch.size),
@@ -174,6 +182,7 @@ pub fn write_run_log(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
     let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
     let tails = data.read_tails(None)?;
     let pieces = data.read_pieces().map(|state| state.map(LoggedStep::Piece));
+
     for state in pieces.chain(data.joined().cloned().map(LoggedStep::Join).map(Ok)) {
         let state = state?;
         if let Some(record) = state
@@ -191,6 +200,7 @@ pub fn write_run_log(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
             write_tail(&describe_piece(&state), &tail.stderr, &mut output)?;
         }
     }
+
     output.flush().during(COPY)
 }
 
@@ -221,9 +231,11 @@ fn describe_piece(step: &LoggedStep) -> String {
             )
         }
     };
+
     let Some(record) = step.record() else {
         return format!("{name}: not finished");
     };
+
     let time = format_seconds(record.micros as f64 / 1e6);
     let memory = format_bytes(record.memory_kib << 10);
     format!(

@@ -124,6 +124,7 @@ impl<'r> TableReader<'r> {
                     .collect()
             }
         };
+
         // Programs rely on Marea's own names, so a user's column of such a name gets a prefix.
         let mut taken: HashSet<String> = OWN_COLUMNS
             .into_iter()
@@ -138,6 +139,7 @@ impl<'r> TableReader<'r> {
             columns.push(name);
         }
         columns.extend(OWN_COLUMNS.map(str::to_owned));
+
         Ok(Self {
             data,
             columns,
@@ -181,6 +183,7 @@ impl<'r> TableReader<'r> {
                 .get(at)
                 .map(|value| String::from_utf8_lossy(&value.0).into_owned())
         };
+
         let mut row = vec![Cell::Json(index.to_string())];
         row.extend((0..self.values).map(|at| match batch {
             [piece] => decode(piece, at).map_or(Cell::Empty, Cell::Text),
@@ -188,6 +191,7 @@ impl<'r> TableReader<'r> {
                 json!(batch.iter().map(|piece| decode(piece, at)).collect::<Vec<_>>()).to_string(),
             ),
         }));
+
         match record {
             None => row.push(Cell::Text("unfinished".to_owned())),
             Some(record) => {
@@ -205,6 +209,7 @@ impl<'r> TableReader<'r> {
                 ]);
             }
         }
+
         if let Some(record) = record.filter(|record| record.is_success()) {
             self.add_output(index, record, &mut row)?;
         }
@@ -242,9 +247,11 @@ impl<'r> TableReader<'r> {
             );
             return Err(Error::invalid(message, "get the result without --table"));
         }
+
         let read = output.len() as u64;
         output.extend(self.read_output(stdout, read, self.max_output_bytes - read)?);
         let text = String::from_utf8_lossy(&output);
+
         let parse = |text: &str| {
             parse_object(text).filter(|fields| {
                 let new = fields
@@ -254,6 +261,7 @@ impl<'r> TableReader<'r> {
                 self.fields.len() + new <= MAX_FIELDS
             })
         };
+
         let fields = match parse(&text) {
             Some(fields) => fields,
             None => {
@@ -276,6 +284,7 @@ impl<'r> TableReader<'r> {
                     .unwrap_or_default()
             }
         };
+
         for (name, cell) in fields {
             let at = self.locate_field(name);
             row.resize(row.len().max(at + 1), Cell::Empty);
@@ -302,6 +311,7 @@ pub fn write_table(data: &dyn RunData, format: TableFormat, output: &mut dyn Wri
     let mut reader = TableReader::new(data, MAX_OUTPUT_BYTES)?;
     // Finds all columns first.
     reader.visit_rows(|_, _| Ok(()))?;
+
     if format == TableFormat::Csv {
         let names: Vec<_> = reader
             .columns
@@ -310,6 +320,7 @@ pub fn write_table(data: &dyn RunData, format: TableFormat, output: &mut dyn Wri
             .collect();
         writeln!(output, "{}", csv_line(names.iter().map(AsRef::as_ref))).during(COPY)?;
     }
+
     reader.visit_rows(|columns, row| {
         let line = match format {
             TableFormat::Csv => csv_line(
@@ -329,6 +340,7 @@ pub fn write_table(data: &dyn RunData, format: TableFormat, output: &mut dyn Wri
         };
         writeln!(output, "{line}").during(COPY)
     })?;
+
     output.flush().during(COPY)
 }
 
@@ -337,12 +349,14 @@ pub fn read_sorted_table(data: &dyn RunData, order: &TableOrder) -> Result<Sorte
     let mut reader = TableReader::new(data, MAX_SORTED_OUTPUT_BYTES)?;
     let mut rows: Vec<(Cell, Vec<String>)> = vec![];
     let mut total = 0;
+
     reader.visit_rows(|columns, row| {
         total += 1;
         let column = columns
             .iter()
             .position(|name| name == order.sort.as_deref().unwrap_or("index"));
         let key = column.map_or(Cell::Empty, |at| row[at].clone());
+
         let at = rows
             .partition_point(|(other, _)| compare_cells(other, &key, order) != Ordering::Greater);
         if at < MAX_SORTED_ROWS {
@@ -351,6 +365,7 @@ pub fn read_sorted_table(data: &dyn RunData, order: &TableOrder) -> Result<Sorte
         }
         Ok(())
     })?;
+
     let columns = reader.columns;
     if let Some(name) = order.sort.as_ref().filter(|name| !columns.contains(name)) {
         return Err(Error::invalid(
@@ -358,6 +373,7 @@ pub fn read_sorted_table(data: &dyn RunData, order: &TableOrder) -> Result<Sorte
             "",
         ));
     }
+
     Ok(SortedTable {
         rows: rows
             .into_iter()

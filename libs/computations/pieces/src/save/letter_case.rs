@@ -34,12 +34,14 @@ impl Spellings {
             .entry(xxh3_64(&folded))
             .and_modify(|count| *count += 1)
             .or_insert(1);
+
         if count > 1 && self.ignores_case.is_none() {
             self.ignores_case = Some(ignores_case(folder)?);
         }
         if count == 1 || self.ignores_case != Some(true) {
             return Ok(None);
         }
+
         let mut name = OsString::from(path.as_path().file_stem().unwrap_or_default());
         name.push(format!(".case-{count}"));
         path.as_path()

@@ -57,6 +57,7 @@ impl FromStr for BucketAddress {
                  AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL=https://storage.googleapis.com and AWS_REGION=auto"
             ));
         }
+
         let rest = text.strip_prefix(SCHEME).unwrap_or_default();
         let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
         let is_name = bucket.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -69,6 +70,7 @@ impl FromStr for BucketAddress {
             && folder
                 .split('/')
                 .any(|part| matches!(part, "" | "." | ".."));
+
         if !is_name
             || has_odd_part
             || prefix.len() > MAX_KEY_BYTES
@@ -79,6 +81,7 @@ impl FromStr for BucketAddress {
                     .to_owned(),
             );
         }
+
         Ok(Self {
             bucket: bucket.to_owned(),
             prefix: prefix.to_owned(),

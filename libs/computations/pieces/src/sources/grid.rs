@@ -59,6 +59,7 @@ impl GridItem {
             }
             return Ok(Self::Value(text));
         };
+
         let decimals = numbers
             .iter()
             .map(|(_, fraction)| fraction.len())
@@ -73,6 +74,7 @@ impl GridItem {
                 "`{text}`: expected at most {MAX_DIGITS} digits before and after the point"
             ));
         }
+
         let scaled: Vec<i64> = numbers
             .iter()
             .map(|(whole, fraction)| {
@@ -90,9 +92,11 @@ impl GridItem {
                 ));
             }
         };
+
         if first > last {
             return Err(format!("`{text}`: expected the lower number first"));
         }
+
         let digits = if numbers[0].0.starts_with('0') && decimals == 0 {
             numbers[0].0.len()
         } else {
@@ -141,6 +145,7 @@ impl GridItem {
                     number.unsigned_abs() / unit,
                     number.unsigned_abs() % unit
                 );
+
                 // Without trailing zeros, a finer step keeps the results of the coarser one.
                 text.trim_end_matches('0').trim_end_matches('.').to_owned()
             }
@@ -170,18 +175,21 @@ impl FromStr for GridAxis {
                 "expected a name of letters, digits, `_` and `-` before `=`, other than out and index".to_owned()
             );
         }
+
         let mut items = vec![];
         let mut item = String::new();
         let mut is_escaped = false;
         let mut characters = values.chars().peekable();
         // Number of further characters of a list such as `[64,32]`, whose commas end no value.
         let mut enclosed = 0usize;
+
         loop {
             enclosed = if item.trim().is_empty() {
                 measure_list(characters.clone())
             } else {
                 enclosed.saturating_sub(1)
             };
+
             match characters.next() {
                 Some('\\') if characters.peek().is_some_and(|next| ",.\\".contains(*next)) => {
                     is_escaped = true;
@@ -196,6 +204,7 @@ impl FromStr for GridAxis {
                             "a value of {name} is empty; for a comma within a value, write \\,"
                         ));
                     }
+
                     items.push(if std::mem::take(&mut is_escaped) {
                         GridItem::Value(value)
                     } else {
@@ -280,15 +289,18 @@ impl Grid {
                 "use --rows",
             ));
         }
+
         let total = self.count().saturating_mul(pieces.into());
         if total <= limit.into() {
             return Ok(());
         }
+
         let factors = (pieces > 1)
             .then_some(pieces.into())
             .into_iter()
             .chain(self.0.iter().map(GridAxis::count));
         let factors: Vec<String> = factors.map(format_number).collect();
+
         let message = format!(
             "--grid gives {} pieces, more than {}, the limit of a run",
             factors.join(" × "),
@@ -308,6 +320,7 @@ impl Grid {
             None => PieceKind::Rows(self.list_names()),
         };
         self.check_size(1, MAX_PIECES)?;
+
         let mut names = HashSet::new();
         match kind
             .list_columns()
@@ -346,6 +359,7 @@ impl Grid {
             self.extend_kind(base.as_ref().map(|base| &base.kind))?,
             limit,
         )?;
+
         match base {
             Some(base) if self.0.is_empty() => return Ok(base),
             Some(mut base) => {

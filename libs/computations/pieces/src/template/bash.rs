@@ -82,6 +82,7 @@ pub(super) fn inspect_commands(text: &mut ShellText) {
         .map(|name| format!("${name}"))
         .or_else(|| list_commands(&statements).find_map(find_syntax));
     syntax.iter().for_each(|syntax| text.require_bash(syntax));
+
     list_commands(&statements).for_each(|command| note_arithmetic(command, text));
     for word in list_commands(&statements)
         .flat_map(|command| command.assignments.iter().chain(&command.words))
@@ -92,6 +93,7 @@ pub(super) fn inspect_commands(text: &mut ShellText) {
         {
             text.arithmetic.get_or_insert_default().insert(name);
         }
+
         let names = text.arithmetic.as_ref();
         if word
             .split_assignment()
@@ -100,6 +102,7 @@ pub(super) fn inspect_commands(text: &mut ShellText) {
             require_numbers(word, &mut text.slots);
         }
     }
+
     text.statements = statements;
 }
 
@@ -123,9 +126,11 @@ fn find_syntax(command: &SimpleCommand) -> Option<String> {
         .iter()
         .chain(targets)
         .find_map(find_syntax_in_word);
+
     let (program, arguments) = command.words.split_first()?;
     let name = String::from_utf8_lossy(&program.source);
     let has = |texts: &[&str]| arguments.iter().any(|word| word.is_one_of(texts));
+
     let options = arguments
         .iter()
         .map(Word::text)
@@ -138,6 +143,7 @@ fn find_syntax(command: &SimpleCommand) -> Option<String> {
         .filter(|text| text.len() < 6)
         .flatten()
         .find(|letter| letters.as_bytes().contains(letter));
+
     let has_in_format = |part| {
         arguments
             .first()
@@ -146,6 +152,7 @@ fn find_syntax(command: &SimpleCommand) -> Option<String> {
     let is_appending = name
         .split_once("+=")
         .is_some_and(|(name, _)| measure_name(name.as_bytes()) == name.len());
+
     let syntax = match &*name {
         name if BUILTINS.contains(&name) => Some(name),
         "[" | "test" if has(&["=="]) => Some("=="),
@@ -159,6 +166,7 @@ fn find_syntax(command: &SimpleCommand) -> Option<String> {
         _ if is_appending => Some("+="),
         _ => None,
     };
+
     syntax
         .map(str::to_owned)
         .or(letter.map(|letter| format!("{name} -{}", char::from(letter))))
@@ -187,6 +195,7 @@ fn note_arithmetic(command: &SimpleCommand, text: &mut ShellText) {
     let Some((program, arguments)) = command.words.split_first() else {
         return;
     };
+
     let has_option = |option| arguments.iter().any(|word| word.is_one_of(&[option]));
     let takes_names = program.is_one_of(&NAME_TAKERS)
         && !arguments
@@ -195,6 +204,7 @@ fn note_arithmetic(command: &SimpleCommand, text: &mut ShellText) {
     if takes_names || (program.is_one_of(&["printf", "test", "[", "[["]) && has_option("-v")) {
         text.arithmetic.get_or_insert_default();
     }
+
     let mut operands: Vec<&Word> = vec![];
     if program.is_one_of(&["let"]) || (program.is_one_of(&NAME_TAKERS) && has_option("-i")) {
         operands.extend(arguments);
@@ -204,6 +214,7 @@ fn note_arithmetic(command: &SimpleCommand, text: &mut ShellText) {
             .filter(|words| words[1].is_one_of(&COMPARISONS));
         operands.extend(comparisons.flat_map(|words| [&words[0], &words[2]]));
     }
+
     for operand in operands {
         require_numbers(operand, &mut text.slots);
         let source = String::from_utf8_lossy(&operand.source);

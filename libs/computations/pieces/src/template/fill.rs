@@ -43,6 +43,7 @@ impl Template {
                 bash::refuse_code_in_values(&listed.piece)?;
             }
         }
+
         let words = if self.is_shell {
             let text = self.fill_text(&values, |slot, number, position, value| {
                 let suffix = if position == 0 {
@@ -65,6 +66,7 @@ impl Template {
         } else {
             self.fill_words(&values)
         };
+
         invocation.words = words
             .into_iter()
             .map(|word| OsString::from_vec(word.0))
@@ -78,6 +80,7 @@ impl Template {
             out: Path::new("{out}"),
             results: Path::new("{results}"),
         };
+
         let values = pieces.iter().map(|listed| {
             self.parsed
                 .slots
@@ -89,9 +92,11 @@ impl Template {
                 .collect()
         });
         let values: Vec<SlotValues> = values.collect();
+
         if !self.is_shell {
             return CommandLine::Words(self.fill_words(&values)).to_string();
         }
+
         let text = self.fill_text(&values, |slot, _, _, value| {
             Ok(if slot.placeholder.is_of_piece() {
                 slot.insert_value(value).into_bytes()
@@ -188,10 +193,12 @@ impl Template {
                 }
                 Token::Slot(number) => *number,
             };
+
             let slot = self.parsed.slots[number];
             if self.shell_names.contains(&number) {
                 text.extend(["_", slot.separator()].concat().bytes());
             }
+
             for (position, values) in values
                 .iter()
                 .enumerate()

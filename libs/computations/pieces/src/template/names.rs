@@ -256,6 +256,7 @@ impl Collector<'_> {
         else {
             return vec![atom.clone()];
         };
+
         match self.look_up(name).filter(|value| !value.is_empty()) {
             Some(value) if value.len() <= MAX_ATOMS => value
                 .into_iter()
@@ -282,6 +283,7 @@ impl Collector<'_> {
             self.assign(word);
             self.add_data(word, Usage::Read, true);
         }
+
         for (redirection, word) in &command.redirections {
             let usage = match redirection {
                 Redirection::Read => Usage::Read,
@@ -298,6 +300,7 @@ impl Collector<'_> {
                 self.add_name(word, &self.expand(&word.atoms), NameKind::Importer, true);
             }
         }
+
         let words: Vec<Word> = command
             .words
             .iter()
@@ -306,12 +309,14 @@ impl Collector<'_> {
                 ..word.clone()
             })
             .collect();
+
         if words
             .split_first()
             .is_none_or(|(program, arguments)| self.change_scope(program, arguments))
         {
             return;
         }
+
         let mut words: Vec<Word> = words.iter().flat_map(split_at_blanks).collect();
         insert_document(&mut words, command.document.as_deref());
         for (at, (word, role)) in words.iter().zip(assign_roles(&words)).enumerate() {
@@ -335,6 +340,7 @@ impl Collector<'_> {
                 }
             }
         }
+
         self.scope.variables = before;
     }
 
@@ -377,16 +383,19 @@ impl Collector<'_> {
             word => word.map(|word| word.atoms.clone()),
         };
         let target = target.unwrap_or(vec![Atom::Unknown]);
+
         // Programs such as `make` read the folder of a piece without naming anything in it.
         if let Some(word) = argument
             && to_literal(&target).is_none()
         {
             self.add_name(word, &target, NameKind::Data(Usage::Read), false);
         }
+
         self.scope
             .pushed
             .extend(program.is_one_of(&["pushd"]).then(|| here.clone()));
         self.scope.variables.insert("OLDPWD".to_owned(), here);
+
         if is_rooted(&target) || self.scope.folder.is_empty() || self.scope.folder.len() > MAX_ATOMS
         {
             self.scope.folder = target;
@@ -429,6 +438,7 @@ impl Collector<'_> {
             NameKind::Data(usage),
             may_be_text && !(is_path && word.split_assignment().is_some()),
         );
+
         for (number, fragment) in split_fragments(&atoms).into_iter().enumerate() {
             let first = self.names.known.len();
             self.add_name(word, fragment.atoms, NameKind::Data(usage), true);
@@ -451,6 +461,7 @@ impl Collector<'_> {
             &self.scope.folder
         };
         let all = || folder.iter().chain(atoms);
+
         let is_inline = matches!(kind, NameKind::Inline(_));
         if atoms.is_empty()
             || (!is_inline
@@ -458,6 +469,7 @@ impl Collector<'_> {
         {
             return;
         }
+
         if !is_inline && all().any(|atom| *atom == Atom::Unknown) {
             let source = RawText(word.source.clone());
             self.names
@@ -465,6 +477,7 @@ impl Collector<'_> {
                 .extend((!may_be_text).then_some(UnknownName { source, kind }));
             return;
         }
+
         let read_list = |name| {
             fill_atoms(
                 &without_slots(self.look_up(name).unwrap_or_default()),
@@ -473,6 +486,7 @@ impl Collector<'_> {
             )
         };
         let is_code = !matches!(kind, NameKind::Data(_));
+
         self.names.known.push(Name {
             kind,
             word: crc32fast::hash(&word.source),

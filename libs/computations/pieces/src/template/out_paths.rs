@@ -28,6 +28,7 @@ impl OutPaths {
         let mut paths = vec![];
         let mut files = vec![];
         let mut variables: HashMap<String, Vec<Atom>> = HashMap::new();
+
         for command in list_commands(&text.statements) {
             let targets = command.redirections.iter().map(|(_, word)| word);
             for word in command
@@ -44,6 +45,7 @@ impl OutPaths {
                     text.slots[*slot].placeholder == Placeholder::Out
                         && atoms[*at].byte() == Some(b'/')
                 });
+
                 for rest in begins.map(|at| &atoms[at - 1..]).collect::<Vec<_>>() {
                     let path = cut_path(rest);
                     let is_target = command
@@ -56,6 +58,7 @@ impl OutPaths {
                     {
                         files.push(path.to_vec());
                     }
+
                     // A placeholder that a variable brings here may be used elsewhere, too.
                     let own = word
                         .slots
@@ -64,15 +67,18 @@ impl OutPaths {
                     own.for_each(|number| text.slots[number].is_below_out = true);
                     paths.push(path.to_vec());
                 }
+
                 if let Some((name, value)) = word.split_assignment() {
                     variables.insert(name, insert_variables(value, &variables));
                 }
             }
         }
+
         if list_commands(&text.statements).any(|command| command.begins_with(&["rm", "mv", "find"]))
         {
             files.clear();
         }
+
         Self {
             paths,
             folder_slots: (0..text.slots.len())
@@ -116,6 +122,7 @@ impl OutPaths {
             for (at, atom) in atoms.iter().enumerate() {
                 path.extend(atom.byte());
                 let Atom::Slot(number) = atom else { continue };
+
                 let value = &values[*number].0;
                 let is_folder = self.folder_slots.contains(number);
                 let end = if is_folder {
@@ -128,8 +135,10 @@ impl OutPaths {
                 {
                     folder_end = Some(path.len() + end);
                 }
+
                 path.extend(value);
             }
+
             let written: Vec<u8> = atoms
                 .iter()
                 .map(|atom| atom.byte().unwrap_or(b'x'))
@@ -144,6 +153,7 @@ impl OutPaths {
                     "{{out}}{path} would be outside of {{out}}; write the placeholder right there"
                 ));
             }
+
             folders.extend(folder_end.map(|end| {
                 RawText(path[..end].to_vec())
                     .as_path()

@@ -205,6 +205,7 @@ impl Vocabulary<'_> {
         let Self::Pieces(kind) = self else {
             return vec![];
         };
+
         let mut used = slots
             .iter()
             .map(|slot| slot.placeholder)
@@ -246,6 +247,7 @@ impl Vocabulary<'_> {
         }) {
             return Ok(None);
         }
+
         if let Some(name) = rest
             .strip_prefix(b"{")
             .and_then(read_name)
@@ -258,6 +260,7 @@ impl Vocabulary<'_> {
                 name.len() + 4,
             )));
         }
+
         // `${name}` is a variable of a shell, or of a template.
         let Some(name) =
             read_name(rest).filter(|name| name.is_empty() || !text[..at].ends_with(b"$"))
@@ -274,6 +277,7 @@ impl Vocabulary<'_> {
             .into_iter()
             .find(|(known, _)| *known == name)
             .map(|(_, placeholder)| placeholder);
+
         match self {
             Self::Split => Ok(None),
             Self::Join if name == "results" => Ok(Some(Placeholder::Results)),
@@ -320,6 +324,7 @@ fn find_column(
     let columns = kind.list_columns();
     let wanted = normalize_name(name);
     let is_padded = name.trim() != name;
+
     if let Some(at) = columns
         .iter()
         .position(|column| !is_padded && normalize_name(column) == wanted)
@@ -328,6 +333,7 @@ fn find_column(
             at + usize::from(kind.has_value()),
         )));
     }
+
     let list = || {
         columns
             .iter()
@@ -336,6 +342,7 @@ fn find_column(
             .join(", ")
     };
     let shown = RawText::from(name);
+
     match known {
         Some(
             Placeholder::Value | Placeholder::Name | Placeholder::Stem | Placeholder::Parallel(_),
@@ -349,6 +356,7 @@ fn find_column(
         Some(_) => return Ok(known),
         None => {}
     }
+
     let nearest = find_nearest(name, columns.iter().copied());
     let is_plain = |c: char| c.is_alphanumeric() || "_-".contains(c);
     let is_word =
@@ -358,6 +366,7 @@ fn find_column(
     if !is_word && nearest.is_none_or(|nearest| nearest.chars().all(is_plain)) {
         return Ok(None);
     }
+
     let guess = nearest
         .map(|nearest| format!("; did you mean {{{}}}?", RawText::from(nearest)))
         .unwrap_or_default();

@@ -137,6 +137,7 @@ impl<'t> ShellReader<'t> {
     fn read_commands(&mut self, end: Option<u8>) -> Result<()> {
         let mut command = SimpleCommand::default();
         let mut open_cases = 0u32;
+
         loop {
             self.skip_blanks();
             match self.rest() {
@@ -168,6 +169,7 @@ impl<'t> ShellReader<'t> {
                 _ => self.add_word(&mut command, end, &mut open_cases)?,
             }
         }
+
         self.found.is_open_ended =
             end.is_none() && !command.words.is_empty() && self.here_ends.is_empty();
         self.end_command(&mut command);
@@ -217,11 +219,13 @@ impl<'t> ShellReader<'t> {
         let is_keyword = |keywords: &[&str]| {
             is_first && keywords.iter().any(|text| text.as_bytes() == word.source)
         };
+
         *open_cases = (*open_cases + u32::from(is_keyword(&["case"])))
             .saturating_sub(is_keyword(&["esac"]).into());
         if is_keyword(&["time"]) && !self.rest().trim_ascii_start().starts_with(b"-") {
             self.found.require_bash("time");
         }
+
         let is_descriptor =
             word.source.iter().all(u8::is_ascii_digit) && matches!(self.rest(), [b'<' | b'>', ..]);
         if is_keyword(&["[["]) {
@@ -258,12 +262,14 @@ impl<'t> ShellReader<'t> {
             command.document = Some(vec![]);
             return Ok(());
         }
+
         let found = REDIRECTIONS
             .into_iter()
             .find(|(operator, ..)| self.skip(operator));
         let (operator, mut redirection, is_of_bash) = found.expect("the caller has seen one");
         self.skip_blanks();
         let word = self.read_word(false, end)?;
+
         let is_descriptor = word
             .text()
             .iter()
@@ -275,6 +281,7 @@ impl<'t> ShellReader<'t> {
         if is_of_bash {
             self.found.require_bash(operator);
         }
+
         command
             .redirections
             .extend(redirection.map(|redirection| (redirection, word)));
@@ -298,11 +305,13 @@ impl<'t> ShellReader<'t> {
                         hint,
                     ));
                 }
+
                 if line.trim_ascii() == last_line.text() {
                     break;
                 }
                 document.extend(line);
             }
+
             let waiting = self
                 .found
                 .statements

@@ -35,6 +35,7 @@ impl Template {
                 "`{operator}` is passed to the program as an argument, because no shell runs; for pipes, use --shell"
             )
         });
+
         let is_only_value = if let [word] = &words[..]
             && let [Atom::Slot(number)] = &word.atoms[..]
         {
@@ -47,11 +48,13 @@ impl Template {
              a command"
                 .to_owned()
         });
+
         let foreign = words
             .iter()
             .find_map(|word| self.find_foreign_placeholder(word));
         let guessed = words.iter().find_map(|word| find_guessed_placeholder(word));
         let variable = words.iter().find_map(|word| find_replaced_variable(word));
+
         let is_swallowed = !self.names_inner_shell()
             && self
                 .list_swallowed_values()
@@ -59,6 +62,7 @@ impl Template {
         let swallowed = is_swallowed.then(|| {
             "`sh -c TEXT` takes the value of the piece for $0, and not for $1; write `_ {}` after the text".to_owned()
         });
+
         let is_unread = self.names_inner_shell()
             && self
                 .list_swallowed_values()
@@ -66,6 +70,7 @@ impl Template {
         let unread = is_unread.then(|| {
             "the text of `sh -c` reads only $1, which is the first piece of a batch; all are in \"$@\"".to_owned()
         });
+
         [
             operator, listed, foreign, guessed, variable, swallowed, unread,
         ]
@@ -93,10 +98,12 @@ impl Template {
         if !word.slots.is_empty() {
             return None;
         }
+
         let text = String::from_utf8(word.text()).ok()?;
         let inner = text.strip_prefix('{')?.strip_suffix('}')?;
         let number = inner.trim_end_matches(['.', '/']);
         let is_column = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
+
         let advice = match &self.kind {
             _ if inner == "#" => "the position of the piece is {index}".to_owned(),
             _ if !is_column => return None,
@@ -106,6 +113,7 @@ impl Template {
             }
             _ => "the value of the piece is {}; for several values, use --rows and the names of its columns".to_owned(),
         };
+
         Some(format!(
             "{text} is no placeholder, and is passed as text; {advice}"
         ))
@@ -145,6 +153,7 @@ fn find_replaced_variable(word: &Word) -> Option<String> {
     if !is_code || !has_format {
         return None;
     }
+
     let name = NAMES.into_iter().find(|&name| {
         let is_variable = text
             .split(|c: char| !c.is_alphanumeric() && c != '_')
@@ -153,6 +162,7 @@ fn find_replaced_variable(word: &Word) -> Option<String> {
             > source.matches(&format!("{{{{{name}}}}}")).count();
         is_variable && is_replaced
     })?;
+
     Some(format!(
         "Marea replaces {{{name}}} in the code; for the variable of that name, write {{{{{name}}}}}"
     ))

@@ -169,6 +169,7 @@ pub(crate) fn find_shell_code(words: &[Word]) -> Option<usize> {
         .iter()
         .enumerate()
         .filter(|(_, word)| is_shell_name(&word.file_name()));
+
     shells.find_map(|(shell, _)| {
         let mut rest = words.iter().enumerate().skip(shell + 1);
         let mut has_code = false;

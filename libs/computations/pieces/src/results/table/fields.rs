@@ -91,6 +91,7 @@ fn quote_special_numbers(text: &str) -> String {
             rest = &rest[word.len()..];
             continue;
         }
+
         is_in_text ^= character == '"';
         let length = rest
             .chars()
@@ -100,6 +101,7 @@ fn quote_special_numbers(text: &str) -> String {
         quoted.push_str(&rest[..length]);
         rest = &rest[length..];
     }
+
     quoted
 }
 

@@ -114,6 +114,7 @@ pub(super) fn assign_roles(words: &[Word]) -> Vec<Role> {
                 .map(|word| find_usual_role(word, &program, words)),
         )
         .collect();
+
     if matches!(program.as_str(), "echo" | "printf") {
         return roles;
     }
@@ -121,6 +122,7 @@ pub(super) fn assign_roles(words: &[Word]) -> Vec<Role> {
         roles[code] = Role::ShellCode;
         return roles;
     }
+
     let found = words.iter().enumerate().find_map(|(at, word)| {
         // An `R` among the arguments is more often a letter.
         let name = Some(word.file_name())
@@ -234,6 +236,7 @@ pub(super) fn insert_document(words: &mut Vec<Word>, document: Option<&[u8]>) {
     let Some((at, language)) = found else {
         return;
     };
+
     if find_code(&words[at + 1..], language).is_none() {
         let option = if matches!(language, Language::Python | Language::Shell) {
             b"-c"
@@ -272,6 +275,7 @@ pub(super) fn split_fragments(atoms: &[Atom]) -> Vec<Fragment<'_>> {
         }
         _ => None,
     };
+
     // In code, only texts that look like the names of files count.
     let is_code = atoms.iter().any(|atom| is_one_of(atom, b"\"'() \t\n;"));
     let parts = atoms
@@ -285,6 +289,7 @@ pub(super) fn split_fragments(atoms: &[Atom]) -> Vec<Fragment<'_>> {
                 && part.len() < atoms.len()
                 && (!is_code || part.iter().any(|atom| is_one_of(atom, b"./")))
         });
+
     let parts = parts.filter(|part| {
         Some(*part) != after_equals && !part.first().is_some_and(|a| is_one_of(a, b"-"))
     });
@@ -296,6 +301,7 @@ pub(super) fn split_fragments(atoms: &[Atom]) -> Vec<Fragment<'_>> {
         atoms,
         follows_equals: true,
     });
+
     after_equals
         .into_iter()
         .chain(parts)

@@ -18,6 +18,7 @@ impl ShellReader<'_> {
         let begin = self.at;
         let first_slot = self.found.slots.len();
         let mut atoms: Vec<Atom> = vec![];
+
         loop {
             let last = atoms.last().cloned();
             let is_assigned = last == Some(Atom::Unquoted(b'='));
@@ -26,6 +27,7 @@ impl ShellReader<'_> {
             if self.read_braces(Quoting::None, begins_word, &mut atoms)? {
                 continue;
             }
+
             match self.rest() {
                 [b'<' | b'>', b'(', ..] => {
                     self.found
@@ -61,6 +63,7 @@ impl ShellReader<'_> {
                 _ => self.read_part(Quoting::None, begins_word, &mut atoms)?,
             }
         }
+
         let source = self.text[begin..self.at.min(self.text.len())].to_vec();
         Ok(Word {
             atoms,
@@ -113,6 +116,7 @@ impl ShellReader<'_> {
         let Some((braces, length)) = self.vocabulary.read_braces(self.text, self.at)? else {
             return Ok(false);
         };
+
         let token = match braces {
             Braces::Escaped(text) => {
                 atoms.extend(to_atoms(text));
@@ -126,6 +130,7 @@ impl ShellReader<'_> {
                 Token::Slot(self.found.slots.len() - 1)
             }
         };
+
         self.found
             .replacements
             .push((self.at..self.at + length, token));
@@ -143,6 +148,7 @@ impl ShellReader<'_> {
         let is_quoted = quoting == Quoting::Double;
         let rest = self.rest();
         self.at += 1;
+
         match rest {
             [b'\\', b'\n', ..] => self.at += 1,
             [b'\\', byte, ..] => {
@@ -205,6 +211,7 @@ impl ShellReader<'_> {
                 }
             }
         }
+
         Ok(())
     }
 
@@ -262,6 +269,7 @@ impl ShellReader<'_> {
             self.found.require_bash("$(<");
         }
         self.read_subshell(end)?;
+
         let inner = String::from_utf8_lossy(&self.text[begin..self.at.min(self.text.len())]);
         if inner.contains("dirname")
             && ["$0", "${0}", "BASH_SOURCE"]
@@ -289,6 +297,7 @@ impl ShellReader<'_> {
             .take_while(|byte| byte.is_ascii_digit())
             .count();
         let name = self.read_name(measure_name(self.rest()).max(digits));
+
         if is_indirect {
             self.found.require_bash("${!");
             self.found.arithmetic.get_or_insert_default();
@@ -297,6 +306,7 @@ impl ShellReader<'_> {
             self.found.require_bash("an array");
             self.read_arithmetic(b']')?;
         }
+
         let operator = self.at;
         match self.rest() {
             [b':', b'-' | b'=' | b'?' | b'+', ..] => {}
@@ -310,11 +320,13 @@ impl ShellReader<'_> {
             }
             _ => {}
         }
+
         while !self.rest().is_empty() && !self.skip("}") {
             if !self.read_braces(quoting, false, &mut vec![])? {
                 self.read_part(quoting, false, &mut vec![])?;
             }
         }
+
         Ok(match &self.text[operator..self.at.min(self.text.len())] {
             b"%/*}" if name == "0" || name == "BASH_SOURCE" => Atom::variable(SCRIPT_FOLDER),
             _ if !is_plain || operator != begin + name.len() => Atom::Unknown,
@@ -354,6 +366,7 @@ impl ShellReader<'_> {
             } else if !self.read_braces(Quoting::Arithmetic, false, &mut atoms)? {
                 self.at += 1;
             }
+
             for atom in atoms {
                 if let Atom::Variable { name, .. } = atom {
                     self.found.arithmetic.get_or_insert_default().insert(name);

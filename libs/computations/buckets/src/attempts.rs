@@ -57,6 +57,7 @@ impl Attempts {
         if lasted > CONNECTED_TIME {
             self.limit = TRANSFER_RETRY_TIME;
         }
+
         let was_silent = lasted >= MAX_SILENCE && explanation.reason.contains("timed out");
         let pause = self.backoff.next_pause();
         self.used += pause
@@ -65,10 +66,12 @@ impl Attempts {
             } else {
                 lasted.min(CONNECTED_TIME)
             };
+
         if self.used > self.limit || !matches!(explanation.reach, Reach::Connection | Reach::Moment)
         {
             return Err(error);
         }
+
         tokio::time::sleep(pause).await;
         self.began = Instant::now();
         Ok(())
@@ -100,6 +103,7 @@ impl Attempts {
             self.began = Instant::now();
             send().await
         };
+
         let mut alone = None;
         while let Err(error) = answer {
             let is_long = self.began.elapsed() > SHORT_UPLOAD_TIME;

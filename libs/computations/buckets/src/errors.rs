@@ -50,6 +50,7 @@ pub(crate) fn explain_error(error: &Error, bucket: &Bucket) -> Explanation {
     } else {
         format!(" ({code})")
     };
+
     let server = &bucket.server;
     let status = between("status code: ", ":");
     let is_busy = status.is_some_and(|status| {
@@ -58,6 +59,7 @@ pub(crate) fn explain_error(error: &Error, bucket: &Bucket) -> Explanation {
             "408" | "429" | "500" | "502" | "503" | "504"
         )
     });
+
     let (reach, reason, hint) = match (error, code) {
         (_, "NoSuchBucket") => (Reach::Bucket, format!("{server} has no such bucket"), ""),
         (_, "ExpiredToken" | "TokenRefreshRequired") => (
@@ -116,6 +118,7 @@ pub(crate) fn explain_error(error: &Error, bucket: &Bucket) -> Explanation {
             )
         }
     };
+
     Explanation {
         reach,
         reason,

@@ -83,6 +83,7 @@ impl Bucket {
         let client = ClientOptions::new()
             .with_allow_http(true)
             .with_timeout_disabled();
+
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(&address.bucket)
             .with_region(read(&REGION_VARIABLES).unwrap_or_else(|| "us-east-1".to_owned()))
@@ -92,12 +93,14 @@ impl Bucket {
             })
             .with_http_connector(Connector)
             .with_client_options(client);
+
         let endpoint = read(&ENDPOINT_VARIABLES);
         if let Some(endpoint) = &endpoint {
             check_endpoint(endpoint)
                 .map_err(|message| Error::invalid(format!("AWS_ENDPOINT_URL: {message}"), ""))?;
             builder = builder.with_endpoint(endpoint.trim_end_matches('/'));
         }
+
         let [id, secret, token] =
             KEY_VARIABLES.map(|name| read(&[name]).map(|value| value.trim().to_owned()));
         if [&id, &secret, &token]
@@ -110,6 +113,7 @@ impl Bucket {
                 "",
             ));
         }
+
         let has_key = id.is_some();
         builder = match (id, secret) {
             (Some(id), Some(secret)) => builder
@@ -126,6 +130,7 @@ impl Bucket {
                 ));
             }
         };
+
         let builder = token.into_iter().fold(builder, AmazonS3Builder::with_token);
         let store = builder
             .build()
@@ -170,6 +175,7 @@ impl Bucket {
     ) -> object_store::Result<io::Result<bool>> {
         let mut attempts = Attempts::new();
         let mut offset = 0;
+
         loop {
             let options = GetOptions {
                 range: (offset > 0).then_some(GetRange::Offset(offset)),
@@ -180,6 +186,7 @@ impl Bucket {
                 Ok(object) => object.into_stream(),
                 Err(error) => futures::stream::iter([Err(error)]).boxed(),
             };
+
             loop {
                 match parts.try_next().await {
                     Ok(Some(part)) => {
@@ -246,11 +253,13 @@ impl ObjectSource for Bucket {
                 io::Error::other("it has changed since the run began; run the same command again")
             })
         };
+
         let await_stop = async {
             while !executor.is_stopped() {
                 tokio::time::sleep(STOP_INTERVAL).await;
             }
         };
+
         self.runtime.block_on(async {
             tokio::select! {
                 fetched = Box::pin(fetch) => fetched,

@@ -28,6 +28,7 @@ pub(crate) fn take_odd_keys(page: &str) -> (String, OddKeys) {
     let mut parts = page.split("<Contents>");
     let mut kept = parts.next().unwrap_or_default().to_owned();
     let mut odd = OddKeys::default();
+
     for part in parts {
         let (entry, rest) = part.split_once("</Contents>").unwrap_or((part, ""));
         let escaped = entry
@@ -36,6 +37,7 @@ pub(crate) fn take_odd_keys(page: &str) -> (String, OddKeys) {
             .unwrap_or_default()
             .0;
         let key = quick_xml::escape::unescape(escaped).ok();
+
         match key.as_deref() {
             Some(key) if Path::parse(key).is_ok_and(|path| path.as_ref() == key) => {
                 kept.extend(["<Contents>", entry, "</Contents>"])
@@ -45,6 +47,7 @@ pub(crate) fn take_odd_keys(page: &str) -> (String, OddKeys) {
         }
         kept.push_str(rest);
     }
+
     (kept, odd)
 }
 
@@ -88,6 +91,7 @@ impl Bucket {
             };
             let page = self.runtime.block_on(self.read_page(prefix, options));
             let page = page.map_err(|error| self.refuse("list", &error))?;
+
             page.result
                 .extensions
                 .get()
@@ -99,6 +103,7 @@ impl Bucket {
                     return Ok(());
                 }
             }
+
             page_token = page.page_token;
             if page_token.is_none() {
                 return Ok(());

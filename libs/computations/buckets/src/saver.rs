@@ -111,10 +111,12 @@ impl FileSink for BucketSaver {
             ));
             return Ok(());
         };
+
         let mut content = SpooledTempFile::new(PART_BYTES as usize);
         let (bytes, hash) = open()
             .and_then(|file| copy_and_hash(file, &mut content))
             .during("copy the result")?;
+
         let bucket = self.bucket.clone();
         let run = self.run.clone();
         let upload = Upload {
@@ -126,6 +128,7 @@ impl FileSink for BucketSaver {
             run,
             overwrites: self.overwrites,
         };
+
         self.uploads.spawn_on(upload.send(), &self.bucket.runtime);
         self.await_uploads(if bytes > PART_BYTES { 0 } else { MAX_REQUESTS })
     }
@@ -159,6 +162,7 @@ impl Upload {
             self.content.rewind().during("read a temporary file")?;
             sent = self.replace_if_allowed().await;
         }
+
         match sent {
             Ok(true) => Ok(Ok(())),
             Ok(false) | Err(Error::AlreadyExists { .. }) => {
@@ -189,6 +193,7 @@ impl Upload {
                 )
             })
             .await;
+
         let existing = match head {
             Ok(existing) => existing,
             // Without the permission to list, AWS denies a missing key.
@@ -203,6 +208,7 @@ impl Upload {
             }
             Err(error) => return Err(error),
         };
+
         let has = |key, value: &str| {
             existing
                 .attributes
@@ -248,6 +254,7 @@ impl Upload {
             (RUN_KEY, run.clone()),
             (CONTENT_KEY, format!("{hash:032x}")),
         ]);
+
         let part_bytes = PART_BYTES.max(bytes.div_ceil(MAX_PARTS));
         let mut read_part = || {
             let mut part = vec![];
@@ -258,11 +265,13 @@ impl Upload {
                     source: error.into(),
                 })
         };
+
         if *bytes <= PART_BYTES {
             return put_object(bucket, key, read_part()?, mode, attributes)
                 .await
                 .map(|()| true);
         }
+
         // Such an upload has no condition. So an empty object takes the key first, if it is still free.
         if mode == PutMode::Create {
             put_object(
@@ -274,6 +283,7 @@ impl Upload {
             )
             .await?;
         }
+
         let options = PutMultipartOptions {
             attributes,
             ..PutMultipartOptions::default()
@@ -282,6 +292,7 @@ impl Upload {
         let id = &Attempts::new()
             .repeat(bucket, || store.create_multipart_opts(key, options.clone()))
             .await?;
+
         let parts = stream::iter(0..bytes.div_ceil(part_bytes) as usize)
             .map(|number| {
                 let part = read_part();
@@ -293,12 +304,14 @@ impl Upload {
                 }
             })
             .buffered(MAX_REQUESTS);
+
         let complete = async {
             let parts: Vec<_> = parts.try_collect().await?;
             Attempts::for_transfer()
                 .repeat(bucket, || store.complete_multipart(key, id, parts.clone()))
                 .await
         };
+
         let completed = complete.await;
         if completed.is_err() {
             // Its parts would be billed for ever. The first error is the one to report.
@@ -326,6 +339,7 @@ async fn put_object(
             bucket.store.put_opts(key, content.clone(), options.clone())
         })
     };
+
     match put(mode).await {
         // Some stores know no conditions. `HEAD` has not found the object a moment ago.
         Err(error) if error.to_string().contains("<Code>NotImplemented</Code>") => {

@@ -56,6 +56,7 @@ impl HttpService for Transport {
             })??;
             return Ok(response.map(Into::into));
         }
+
         let response = self.reader.execute(request.clone()).await?;
         if request.extensions().get::<ListRequest>().is_some() && response.status().is_success() {
             let (mut head, page) = read_whole(response).await?.into_parts();
@@ -63,6 +64,7 @@ impl HttpService for Transport {
             head.extensions.insert(odd_keys);
             return Ok(HttpResponse::from_parts(head, page.into()));
         }
+
         // Google unpacks such an object unless it is asked not to. It would then differ from its listing.
         let is_stored_packed = response
             .headers()
@@ -75,6 +77,7 @@ impl HttpService for Transport {
                 .insert("accept-encoding", HeaderValue::from_static("gzip"));
             return self.reader.execute(request).await;
         }
+
         Ok(response)
     }
 }

@@ -135,6 +135,7 @@ fn find_input_problems(inputs: &[InputFile]) -> Vec<Problem> {
             ));
         }
     }
+
     let bytes: usize = inputs.iter().map(|input| input.content.len()).sum();
     if bytes > MAX_INPUT_BYTES {
         let message = format!(
@@ -144,6 +145,7 @@ fn find_input_problems(inputs: &[InputFile]) -> Vec<Problem> {
         );
         problems.push(Problem::error("too_large", message));
     }
+
     problems
         .into_iter()
         .map(|problem| problem.at("inputs"))

@@ -130,6 +130,7 @@ metadata:
             time_limit,
             ..
         } = self.computation;
+
         let seconds = time_limit
             .as_deref()
             .and_then(document::duration::parse_positive)
@@ -137,6 +138,7 @@ metadata:
         let deadline = seconds
             .map(|n| format!("  activeDeadlineSeconds: {n}\n"))
             .unwrap_or_default();
+
         // Each attempt gets a new pod, so that the logs of a failed one remain.
         let template = self.template(role, container, "restartPolicy: Never", 0);
         let pod = PodTemplate {
@@ -145,6 +147,7 @@ metadata:
         }
         .write_spec();
         let needs = self.write_needs();
+
         format!(
             "apiVersion: batch/v1
 kind: Job
@@ -171,9 +174,11 @@ spec:
         let Computation {
             name, workers, gpu, ..
         } = self.computation;
+
         let rule = write_scaling_rule(self.computation);
         let scaling = write_scaling_annotations(self.computation);
         let annotations = self.write_needs() + &scaling;
+
         // Enough for most pieces of work. RabbitMQ gives those of a killed worker to another one.
         let grace = "terminationGracePeriodSeconds: 60
       # As process 1, a program without a handler would ignore SIGTERM, and keep its room for the whole grace period.
@@ -182,6 +187,7 @@ spec:
             .template("worker", &self.parts.work, grace, *gpu)
             .write_spec();
         let replicas = workers.min();
+
         format!(
             "# Workers: take pieces of work, and acknowledge each one when its result is stored. After SIGTERM, a
 # worker has the grace period to finish its piece.
@@ -243,6 +249,7 @@ metadata:
         let Computation { name, inputs, .. } = self.computation;
         let mut data = Map::new();
         let mut binary = Map::new();
+
         for InputFile { name, content } in inputs {
             match std::str::from_utf8(content)
                 .ok()
@@ -252,12 +259,14 @@ metadata:
                 None => binary.insert(name.clone(), STANDARD.encode(content).into()),
             };
         }
+
         let maps = [("data", data), ("binaryData", binary)]
             .into_iter()
             .filter(|(_, map)| !map.is_empty());
         let maps: String = maps
             .map(|(key, map)| write_lines(&json!({key: map}), 0))
             .collect();
+
         let text = format!(
             "# Input files, which all pods find in the folder /input.
 apiVersion: v1

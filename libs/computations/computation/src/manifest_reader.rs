@@ -36,6 +36,7 @@ fn upgrade_workers(objects: &mut [Value]) {
     }) else {
         return;
     };
+
     if ![
         &worker["spec"],
         &worker["metadata"],
@@ -46,6 +47,7 @@ fn upgrade_workers(objects: &mut [Value]) {
     {
         return;
     }
+
     worker["metadata"]["annotations"][COMPUTATION] = "programs".into();
     worker["spec"]["progressDeadlineSeconds"] = NO_PROGRESS_DEADLINE.into();
     if let Some(pod) = worker
@@ -54,6 +56,7 @@ fn upgrade_workers(objects: &mut [Value]) {
     {
         pod.insert("shareProcessNamespace".to_owned(), true.into());
     }
+
     for rules in objects
         .iter_mut()
         .filter_map(|object| object.pointer_mut("/data/rules.yaml"))
@@ -84,6 +87,7 @@ pub(crate) fn read_last_start(files: &[SourceFile]) -> Option<(String, JobStart)
     let reader = ManifestReader { objects: &objects };
     let splitter = reader.find("splitter")?;
     let container = &splitter["spec"]["template"]["spec"]["containers"][0];
+
     let read = |name: &str| {
         let variable = container["env"]
             .as_array()?
@@ -91,6 +95,7 @@ pub(crate) fn read_last_start(files: &[SourceFile]) -> Option<(String, JobStart)
             .find(|variable| variable["name"] == name)?;
         variable["value"].as_str().map(str::to_owned)
     };
+
     let dependency = splitter["metadata"]["annotations"][DEPENDS_ON].as_str();
     let after_workers = dependency.is_some_and(|dependency| dependency.ends_with("-worker"));
     Some((
@@ -132,6 +137,7 @@ impl ManifestReader<'_> {
         let image = container["image"].as_str()?;
         let text = |value: &Value| value.as_str().map(str::to_owned);
         let seconds = splitter["activeDeadlineSeconds"].as_u64();
+
         Some(Computation {
             name: settings["metadata"]["name"]
                 .as_str()?

@@ -86,6 +86,7 @@ pub(crate) fn read_parts(
         ("work", &computation.work),
         ("join", &computation.join),
     ];
+
     if parts
         .iter()
         .any(|(_, part)| !matches!(part, Part::Container(own) if !own.image.is_empty()))
@@ -94,6 +95,7 @@ pub(crate) fn read_parts(
             check::find_image_problem(&computation.image).map(|problem| problem.at("image")),
         );
     }
+
     // All parts are read, so that the problems of each are reported.
     let [split, work, join] =
         parts.map(
@@ -110,6 +112,7 @@ pub(crate) fn read_parts(
                 }
             },
         );
+
     Some(PartContainers {
         split: split?,
         work: work?,
@@ -131,6 +134,7 @@ impl Part {
             }
             Self::Container(container) => container.clone(),
         };
+
         let words = || container.command.iter().chain(&container.args);
         if words().any(|word| word.contains('\0')) {
             return Err(Box::new(Problem::error(
@@ -138,16 +142,19 @@ impl Part {
                 "arguments cannot contain a zero byte",
             )));
         }
+
         if !container.image.is_empty() {
             return match check::find_image_problem(&container.image) {
                 Some(problem) => Err(Box::new(problem.at("image"))),
                 None => Ok(container),
             };
         }
+
         if words().all(String::is_empty) {
             let message = "the command is empty; expected arguments for the image's program, or an image of its own";
             return Err(Box::new(Problem::error("missing_field", message)));
         }
+
         Ok(PartContainer {
             image: default_image.to_owned(),
             ..container

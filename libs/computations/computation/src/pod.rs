@@ -37,17 +37,21 @@ impl PodTemplate<'_> {
             setting,
             ..
         } = self;
+
         let name = &computation.name;
         let image = write_scalar(&container.image);
         let run = write_scalar(run);
+
         let words = [("command", &container.command), ("args", &container.args)];
         let words = words.into_iter().filter(|(_, words)| !words.is_empty());
         let program: String = words
             .map(|(key, words)| write_lines(&json!({key: words}), 8))
             .collect();
+
         let resources = self.write_resources();
         let (mounts, volumes) = self.write_volumes();
         let start = self.start.map(write_start).unwrap_or_default();
+
         format!(
             "    spec:
       {setting}
@@ -118,6 +122,7 @@ pub(crate) fn encode_resources(
         .into_iter()
         .filter_map(|(key, amount)| Some((key.to_owned(), json!(amount?))));
     let requests: Map<String, Value> = requests.collect();
+
     let mut limits: Map<String, Value> = memory
         .iter()
         .map(|amount| ("memory".to_owned(), json!(amount)))
@@ -125,6 +130,7 @@ pub(crate) fn encode_resources(
     if gpus > 0 {
         limits.insert("nvidia.com/gpu".to_owned(), json!(gpus));
     }
+
     let groups = [("requests", requests), ("limits", limits)]
         .into_iter()
         .filter(|(_, group)| !group.is_empty());

@@ -92,6 +92,7 @@ fn write_demand_rule(name: &TaskName, workers: Workers, size: u8) -> String {
     let rule = if size == 0 { name.as_str() } else { &workload };
     // The first workers start together with the coordinator, and must stay until it has created their queue.
     let missing = if size == 0 { "" } else { " when_empty: 0," };
+
     format!(
         "      - name: {rule}
         workload: {{name: {workload}}}
@@ -119,6 +120,7 @@ fn write_queue_rule(name: &TaskName, workers: Workers) -> String {
     } else {
         format!("{min} to {max}")
     };
+
     format!(
         "---
 # Scaling rule: {number} workers while the queue `{QUEUE}` has messages, and none afterwards.

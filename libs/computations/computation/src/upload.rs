@@ -144,6 +144,7 @@ impl UploadFile {
                 format_number(MAX_PATH_BYTES as u64)
             ));
         }
+
         let has_parts = self.parts.len() as u64 == self.bytes.div_ceil(PART_BYTES)
             && self.parts.iter().all(|part| is_digest(part));
         (!has_parts).then(|| {
@@ -196,6 +197,7 @@ impl FileUpload {
                 format_number(MAX_UPLOAD_FILES)
             ));
         }
+
         let mut seen = HashSet::new();
         for file in &self.files {
             if let Some(fault) = file.find_fault() {
@@ -205,6 +207,7 @@ impl FileUpload {
                 return Some(format!("`{}` is listed twice", file.path));
             }
         }
+
         let count = |role| self.select(role).count();
         if count(FileRole::Requirements) > 1
             || self
@@ -213,6 +216,7 @@ impl FileUpload {
         {
             return Some("expected one file as `requirements`, of at most 1 MiB".to_owned());
         }
+
         let sources = count(FileRole::Each).min(1)
             + count(FileRole::Lines)
             + count(FileRole::Rows)

@@ -60,11 +60,13 @@ pub fn find_argument_warnings(text: &str) -> Vec<String> {
     let words = split_arguments(text).unwrap_or_default();
     let is_json = text.trim_start().starts_with('[');
     let mut warnings = vec![];
+
     if !is_json && let Some(operator) = find_unquoted_operator(text) {
         warnings.push(format!(
             "no shell runs, so `{operator}` is passed to the program as text; to use a shell, write sh -c '...'"
         ));
     }
+
     let has_shell = words
         .windows(2)
         .any(|pair| pair[0].ends_with("sh") && pair[1].starts_with('-') && pair[1].ends_with('c'));
@@ -73,6 +75,7 @@ pub fn find_argument_warnings(text: &str) -> Vec<String> {
             "no shell runs, so ${name} stays as it is; for its value, write $({name})"
         ));
     }
+
     let lost_backslash = text.as_bytes().windows(2).find(|pair| {
         let is_kept = words
             .iter()
@@ -85,6 +88,7 @@ pub fn find_argument_warnings(text: &str) -> Vec<String> {
             String::from_utf8_lossy(pair)
         ));
     }
+
     warnings
 }
 

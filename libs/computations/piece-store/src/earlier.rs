@@ -11,6 +11,7 @@ impl RunStore {
     pub async fn copy_records(&self, state: Option<&RunState>) -> io::Result<File> {
         let file = tempfile::tempfile()?;
         let Some(state) = state else { return Ok(file) };
+
         let mut journal = Journal::resume(&JournalIndex::read(file.try_clone()?)?)?;
         for number in 0..state.spares {
             let spares: Option<Vec<Record>> = self
@@ -18,6 +19,7 @@ impl RunStore {
                 .await?;
             journal.append(&spares.ok_or_else(|| io::Error::other("earlier results are gone"))?)?;
         }
+
         let reports = self
             .read_reports(&HashSet::new())
             .await?
@@ -34,11 +36,13 @@ impl RunStore {
                 ..record
             })
         }))?;
+
         // Later, so that they replace the second record of a piece that ran twice.
         for number in 0..state.count_chunks() {
             let pieces = self.read_chunk(state.start, number).await?;
             journal.append(pieces.iter().filter_map(|piece| piece.record.as_ref()))?;
         }
+
         journal.append(&state.joined)?;
         Ok(file)
     }
@@ -61,6 +65,7 @@ impl RunStore {
                 state.spare_bytes += record.count_bytes();
                 group.push(record);
             }
+
             self.put_value(
                 &format!("pieces/{}/spare-{}", state.start, state.spares),
                 &group,

@@ -61,11 +61,13 @@ impl StoreFolder {
             max_retries: usize::MAX,
             retry_timeout: retry_time,
         });
+
         // Google's storage may refuse a bulk delete.
         let builder = builder
             .with_disable_bulk_delete(true)
             .with_http_connector(FullStorageConnector);
         let client = client.with_allow_http(true).with_timeout(REQUEST_TIMEOUT);
+
         Ok(Self::new(
             Arc::new(builder.with_client_options(client).build()?),
             prefix,

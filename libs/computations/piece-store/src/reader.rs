@@ -105,6 +105,7 @@ impl RemoteData {
             else {
                 return Ok(None);
             };
+
             ahead.upcoming.drain(..at);
             let fetching = stream::iter(ahead.take_spans())
                 .map(async |span| {
@@ -116,6 +117,7 @@ impl RemoteData {
                 .buffer_unordered(MAX_REQUESTS);
             ahead.fetched = self.runtime.block_on(fetching.try_collect())?;
         }
+
         Ok(ahead
             .fetched
             .iter()

@@ -123,6 +123,7 @@ impl Stored for Report {
             records.push((step, record));
             rest = after_record;
         }
+
         take_positional(rest).map(|(fatal, rest)| {
             (
                 Self {
@@ -268,6 +269,7 @@ impl RunStore {
             .retain("pieces", |name| name.starts_with(&own))
             .await?;
         self.0.retain("inbox", |_| false).await?;
+
         let current = format!("{start}-");
         self.0
             .retain("deaths", |name| name.starts_with(&current))
@@ -277,6 +279,7 @@ impl RunStore {
                 name.parse().is_ok_and(|other: Start| other >= start)
             })
             .await?;
+
         self.0.retain("live", |_| false).await?;
         self.0
             .retain("bundles", |name| {
@@ -341,15 +344,18 @@ impl RunStore {
             file.read_exact_at(&mut part, place.start + offset)
                 .map(|()| bytes::Bytes::from(part))
         };
+
         if bytes <= part_bytes {
             return self.write_bundle(number, read(0)?).await;
         }
+
         let mut upload: Box<dyn MultipartUpload> = self
             .0
             .store
             .put_multipart(&self.0.locate(&format!("bundles/{number}")))
             .await
             .map_err(convert_write_error)?;
+
         for offset in (0..bytes).step_by(part_bytes as usize) {
             if let Err(error) = upload.put_part(read(offset)?.into()).await {
                 // The parts would keep a full storage full. The first error is the one to report.
@@ -357,6 +363,7 @@ impl RunStore {
                 return Err(convert_write_error(error));
             }
         }
+
         let Err(error) = upload.complete().await else {
             return Ok(());
         };

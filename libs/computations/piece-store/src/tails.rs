@@ -42,6 +42,7 @@ impl RunStore {
                 parse_tail_name(name, start)
                     .is_some_and(|tail| wanted.is_none_or(|wanted| tail.covers(wanted)))
             });
+
         let tails: Vec<_> = stream::iter(names.take(MAX_TAILS))
             .map(async |name: String| self.get_value(&format!("live/{name}")).await)
             .buffered(MAX_REQUESTS)

@@ -107,6 +107,7 @@ impl UploadStore {
         let id = digest_bytes(&list);
         self.measure(&id, upload, limit).await?;
         self.0.put(&format!("lists/{id}"), list).await?;
+
         let oldest = Timestamp::now() - MARK_LIFETIME;
         if self
             .0
@@ -117,6 +118,7 @@ impl UploadStore {
         {
             return Err(UploadError::Sweeping);
         }
+
         self.measure(&id, upload, limit).await
     }
 
@@ -133,12 +135,14 @@ impl UploadStore {
             .into_iter()
             .map(|part| (part.name, part.bytes))
             .collect();
+
         let own = upload.list_parts();
         let missing = own
             .keys()
             .filter(|name| !sizes.contains_key(**name))
             .map(|name| (*name).to_owned())
             .collect();
+
         let unused: Vec<_> = lists
             .iter()
             .filter(|list| list.name != id && !uses.iter().any(|used| used.upload == list.name))
@@ -149,6 +153,7 @@ impl UploadStore {
             );
             return Err(UploadError::OverLimit(message));
         }
+
         let mut reserve = |parts: BTreeMap<&str, u64>| {
             for (name, bytes) in parts {
                 sizes.entry(name.to_owned()).or_insert(bytes);
@@ -158,6 +163,7 @@ impl UploadStore {
         for list in unused {
             reserve(self.read_list_if_present(&list.name).await?.list_parts());
         }
+
         let needed: u64 = sizes
             .values()
             .copied()
@@ -171,6 +177,7 @@ impl UploadStore {
                 format_bytes(limit)
             ))
         })?;
+
         Ok(UploadState {
             id: id.to_owned(),
             missing,
@@ -231,6 +238,7 @@ impl UploadStore {
         if own.is_empty() {
             return Ok(());
         }
+
         // A list that was sent again since a task last took it is meant for a new one.
         let claims = self.0.list("claims").await?;
         let is_released = |list: &ListedObject| {
@@ -240,8 +248,10 @@ impl UploadStore {
                     .any(|claim| claim.name == list.name && list.modified <= claim.modified)
         };
         self.delete_lists(&others, is_released).await?;
+
         // After that, so that a repetition still finds them.
         self.0.retain(&format!("uses/{task}"), |_| false).await?;
+
         // A task that is deleted at the same time may have kept a list for this one.
         let is_shared = own
             .iter()
@@ -278,6 +288,7 @@ impl UploadStore {
     ) -> Result<(), UploadError> {
         let mark = Uuid::now_v7().to_string();
         self.0.put(&format!("sweeps/{mark}"), Bytes::new()).await?;
+
         let sweep = async {
             let (unneeded, kept): (Vec<_>, Vec<_>) =
                 self.0.list("lists").await?.into_iter().partition(|list| {
@@ -286,6 +297,7 @@ impl UploadStore {
             let unneeded: Vec<_> = unneeded.into_iter().map(|list| list.name).collect();
             self.0.delete("lists", unneeded.clone()).await?;
             self.0.delete("claims", unneeded).await?;
+
             let mut needed = HashSet::new();
             for list in kept {
                 needed.extend(
@@ -298,9 +310,11 @@ impl UploadStore {
             }
             Ok(self.0.retain("parts", |name| needed.contains(name)).await?)
         };
+
         let swept = tokio::time::timeout(SWEEP_TIMEOUT, sweep)
             .await
             .unwrap_or(Err(UploadError::Sweeping));
+
         let oldest = Timestamp::now() - MARK_LIFETIME;
         let marks = self
             .0

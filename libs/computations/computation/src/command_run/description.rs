@@ -17,6 +17,7 @@ impl CommandRun {
         let mut options = run.options.clone();
         // The command line ignores this option where the HTTP interface refuses it.
         options.null &= run.source != Source::Grid;
+
         if let Work::Command(command) | Work::Batch(command, _) | Work::Persistent(command) =
             &run.work
         {
@@ -27,6 +28,7 @@ impl CommandRun {
                 CommandLine::Shell(text) => options.shell = Some(decode(text)?),
             }
         }
+
         Ok(Self {
             name,
             image,

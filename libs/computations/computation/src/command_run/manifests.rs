@@ -46,12 +46,14 @@ pub(super) fn write_manifests(spec: &RunSpec, installation: &Installation) -> Ve
         .workers
         .or(Workers::new(1, DEFAULT_MAX_WORKERS).ok())
         .expect("the default is valid");
+
     let coordinator = format!(
         "# Coordinator: puts one message per piece into the queue `work`, and collects the results. The task ends with it.
 # It reserves as little as possible, so that it also starts on a cluster that the workers have filled.
 {}",
         to_yaml(&encode_coordinator(spec, installation))
     );
+
     let sizes: Vec<String> = (0..spec.count_sizes())
         .map(|size| to_yaml(&encode_workers(spec, installation, workers, size)))
         .collect();
@@ -62,6 +64,7 @@ pub(super) fn write_manifests(spec: &RunSpec, installation: &Installation) -> Ve
         sizes.join("---\n"),
         write_demand_rules(&spec.run.name, workers, spec.count_sizes())
     );
+
     let files = [("coordinator.yaml", coordinator), ("worker.yaml", worker)];
     files
         .map(|(name, content)| SourceFile {
@@ -102,6 +105,7 @@ fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
         .get("memory")
         .filter(|min| read_amount(min) > read_amount(COORDINATOR_MEMORY));
     let memory = lower.or(higher).map_or(COORDINATOR_MEMORY, String::as_str);
+
     let container = json!({
         "name": "coordinator",
         "image": installation.runner_image,
@@ -111,6 +115,7 @@ fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
         "securityContext": encode_container_security(),
         "volumeMounts": [{"name": "tmp", "mountPath": "/tmp"}],
     });
+
     let mut job = json!({
         "apiVersion": "batch/v1",
         "kind": "Job",
@@ -129,6 +134,7 @@ fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
             }},
         },
     });
+
     if let Some(task) = spec.earlier_task {
         job["metadata"]["annotations"][FROM] = task.to_string().into();
     }
@@ -148,6 +154,7 @@ fn encode_workers(
     let labels = json!({"app.kubernetes.io/name": name});
     // Idle workers end within seconds, so these protect only busy ones.
     let annotations = json!({"cluster-autoscaler.kubernetes.io/safe-to-evict": "false", "karpenter.sh/do-not-disrupt": "true"});
+
     let mut deployment = json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
@@ -164,6 +171,7 @@ fn encode_workers(
             },
         },
     });
+
     if let Some(priority) = spec.run.options.priority {
         deployment["metadata"]["annotations"][PRIORITY] = priority.as_str().into();
     }
@@ -183,6 +191,7 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
         json!({"name": "tmp", "mountPath": "/tmp"}),
         json!({"name": "shm", "mountPath": "/dev/shm"}),
     ];
+
     let user = run.options.user.unwrap_or(DEFAULT_USER);
     let writes_to_mount = run.list_mounts().any(|mount| !mount.is_read_only);
     let mut claims = vec![];
@@ -193,6 +202,7 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
             .position(|claim| *claim == mount.claim)
             .unwrap_or(claims.len());
         let name = format!("mount-{number}");
+
         if number == claims.len() {
             let mut source = json!({"claimName": mount.claim});
             // Otherwise `fsGroup` would change the group of its files, too.
@@ -208,6 +218,7 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
         }
         mounts.push(json!({"name": name, "mountPath": mount.path, "readOnly": mount.is_read_only}));
     }
+
     let installer = json!({
         "name": "install-runner",
         "image": installation.runner_image,
@@ -217,6 +228,7 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
         "securityContext": encode_container_security(),
         "volumeMounts": [{"name": "runner", "mountPath": RUNNER_FOLDER}],
     });
+
     let worker = json!({
         "name": "worker",
         "image": run.image,
@@ -230,6 +242,7 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
         "securityContext": encode_container_security(),
         "volumeMounts": mounts,
     });
+
     let mut pod = json!({
         "enableServiceLinks": false,
         "securityContext": encode_pod_security(user),
@@ -237,6 +250,7 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
         "containers": [worker],
         "volumes": volumes,
     });
+
     // A new volume belongs to root. The policy spares each further worker a walk through all of its files.
     if writes_to_mount && user != 0 {
         pod["securityContext"]["fsGroup"] = user.into();
@@ -248,6 +262,7 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
     if let Some(name) = &run.options.pull_secret {
         pod["imagePullSecrets"] = json!([{"name": name}]);
     }
+
     run.place_worker(&mut pod, installation.prefers_spot);
     pod
 }
@@ -263,6 +278,7 @@ fn encode_worker_resources(spec: &RunSpec, installation: &Installation, size: u8
     if let Some(memory) = memory {
         resources["requests"]["memory"] = memory.into();
     }
+
     let defaults = &installation.default_requests;
     for (resource, default) in [("cpu", &defaults.cpu), ("memory", &defaults.memory)] {
         let min = installation
@@ -276,6 +292,7 @@ fn encode_worker_resources(spec: &RunSpec, installation: &Installation, size: u8
             resources["requests"][resource] = min.as_str().into();
         }
     }
+
     if let Some(disk) = &run.options.disk {
         resources["requests"]["ephemeral-storage"] = disk.as_str().into();
         resources["limits"]["ephemeral-storage"] = disk.as_str().into();

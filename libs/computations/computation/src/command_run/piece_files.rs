@@ -60,10 +60,12 @@ impl PiecePathFinder {
         let Ok(template) = self.commands.select(&listed.piece) else {
             return vec![];
         };
+
         let values = template.list_values(listed.index, &listed.piece);
         let is_line = self.commands.shared().is_none();
         let own_names = is_line.then(|| self.list_names(&template));
         let names = own_names.as_ref().unwrap_or(&self.names).known.iter();
+
         let words = names
             .filter(|name| name.kind == NameKind::Data(Usage::Read))
             .map(|name| {
@@ -72,6 +74,7 @@ impl PiecePathFinder {
                     PiecePath::Pattern,
                 )
             });
+
         let cells = listed
             .piece
             .0
@@ -79,6 +82,7 @@ impl PiecePathFinder {
             .enumerate()
             .filter(|(column, _)| !is_line && self.kind.may_be_path(*column));
         let texts = cells.flat_map(|(_, value)| pieces::list_texts(value));
+
         let own_file = self
             .kind
             .is_file(0)
@@ -137,6 +141,7 @@ impl PieceFiles {
                 }
             }
         }
+
         files.sort_by_key(|file| &file.path);
         files.dedup_by_key(|file| &file.path);
         files

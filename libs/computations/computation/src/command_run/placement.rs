@@ -42,11 +42,13 @@ impl FromStr for Mount {
                 "`{text}`: expected the name of a claim and an absolute path, such as datasets:/data"
             )
         };
+
         let (claim, path) = text
             .strip_suffix(":ro")
             .unwrap_or(text)
             .split_once(':')
             .ok_or_else(expected)?;
+
         let mut parts = Path::new(path).components();
         let is_folder = parts.next() == Some(Component::RootDir)
             && parts.clone().next().is_some()
@@ -55,6 +57,7 @@ impl FromStr for Mount {
         {
             return Err(expected());
         }
+
         match OWN_FOLDERS
             .iter()
             .find(|own| Path::new(path).starts_with(own))
@@ -122,6 +125,7 @@ impl CommandRun {
                 .iter()
                 .filter_map(|text| Some(("mount", text.parse::<Mount>().err()?))),
         );
+
         let mut paths = HashSet::new();
         let twice = self
             .list_mounts()
@@ -129,6 +133,7 @@ impl CommandRun {
         faults.extend(
             twice.map(|mount| ("mount", format!("two volumes have the path {}", mount.path))),
         );
+
         let wrong = self
             .options
             .node
@@ -137,6 +142,7 @@ impl CommandRun {
         faults.extend(
             wrong.map(|(key, value)| ("node", format!("`{key}={value}` is not a label of a node"))),
         );
+
         let counts = [
             ("mount", self.options.mount.len()),
             ("node", self.options.node.len()),
@@ -147,6 +153,7 @@ impl CommandRun {
                 .filter(|(_, count)| *count > MAX_ITEMS)
                 .map(|(field, _)| (field, format!("expected at most {MAX_ITEMS}"))),
         );
+
         if self
             .options
             .pull_secret
@@ -158,6 +165,7 @@ impl CommandRun {
                 "expected the name of a Secret in the tenant's namespace, not a login".to_owned(),
             ));
         }
+
         faults
             .into_iter()
             .map(|(field, message)| Problem::error("invalid_name", message).at(field))
@@ -170,6 +178,7 @@ impl CommandRun {
         let tolerate =
             |key: &str| json!({"key": key, "operator": "Exists", "effect": "NoSchedule"});
         tolerations.extend((self.options.gpu > 0).then(|| tolerate("nvidia.com/gpu")));
+
         let select = |operator: &str| {
             SPOT_LABELS
                 .map(|(key, value)| json!({"key": key, "operator": operator, "values": [value]}))
@@ -188,6 +197,7 @@ impl CommandRun {
             }
             None => {}
         }
+
         pod["tolerations"] = tolerations.into();
         if !self.options.node.is_empty() {
             pod["nodeSelector"] = self.options.node.iter().cloned().collect();

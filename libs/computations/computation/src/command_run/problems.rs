@@ -40,6 +40,7 @@ impl CommandRun {
             "piece_time_limit",
             options.piece_time_limit.as_deref(),
         ));
+
         let mut add = |field: &str, code, message: String| {
             problems.push(Problem::error(code, message).at(field))
         };
@@ -67,6 +68,7 @@ impl CommandRun {
                 "expected the id of an upload".to_owned(),
             );
         }
+
         if !options.has_one_source(source.iter().len()) {
             let expected = "expected exactly one source of pieces: `range`, `split`, `from`, `each`, `grid`, `once`, or files as `each`, \
                             `lines`, `rows` or `chunks`";
@@ -83,6 +85,7 @@ impl CommandRun {
         {
             add("range", "pieces", error.describe());
         }
+
         let has_list = options.split.is_some() || source == Some(FileRole::Lines);
         for (field, _) in [("commands", options.commands), ("null", options.null)]
             .into_iter()
@@ -94,6 +97,7 @@ impl CommandRun {
                 "expected `split`, or a file as `lines`".to_owned(),
             );
         }
+
         if options.again && options.keep_results {
             add(
                 "keep_results",
@@ -108,6 +112,7 @@ impl CommandRun {
                 "expected either `pipefail` or `no_observe`".to_owned(),
             );
         }
+
         if options.collect.len() > MAX_COLLECT_PATTERNS {
             add(
                 "collect",
@@ -126,6 +131,7 @@ impl CommandRun {
                 format!("expected texts of at most {} bytes", Origin::MAX_BYTES),
             );
         }
+
         for (field, message) in self.find_command_problems(source) {
             add(field, "command", message);
         }
@@ -143,6 +149,7 @@ impl CommandRun {
                     .filter_map(|address| Some((field, address.parse::<BucketAddress>().err()?))),
             );
         }
+
         if options
             .from
             .as_ref()
@@ -154,6 +161,7 @@ impl CommandRun {
                 "a run cannot continue itself; give this step another name".to_owned(),
             ));
         }
+
         if options.group_by.len() > MAX_GROUP_COLUMNS
             || options
                 .group_by
@@ -165,6 +173,7 @@ impl CommandRun {
                 format!("expected at most {MAX_GROUP_COLUMNS} names of {MAX_NAME_BYTES} bytes"),
             ));
         }
+
         let run = self.describe(source);
         let grid = run
             .grid
@@ -179,6 +188,7 @@ impl CommandRun {
                     .replace("--grid", "it"),
             )
         }));
+
         match run.source {
             Source::Chunks(rules) => problems.extend(rules.check().err()),
             _ if options.chunk_size.is_some()
@@ -202,6 +212,7 @@ impl CommandRun {
         } else {
             "command"
         };
+
         let count = |flags: [bool; 4]| flags.into_iter().filter(|is| *is).count();
         if count([
             options.shell.is_some(),
@@ -215,6 +226,7 @@ impl CommandRun {
                 "expected either `command`, `shell`, `commands` or `call`".to_owned(),
             )];
         }
+
         let is_batch = options.batch.is_some() && options.call.is_none();
         if count([
             options.persistent,
@@ -226,6 +238,7 @@ impl CommandRun {
             let expected = "expected at most one of `persistent`, `batch`, `commands` and `call`, or `call` with `batch`";
             return vec![(field, expected.to_owned())];
         }
+
         if options
             .command
             .iter()
@@ -236,6 +249,7 @@ impl CommandRun {
         {
             return vec![(field, "a command cannot contain a zero byte".to_owned())];
         }
+
         let shell = |text: &String| CommandLine::Shell(RawText::from(text.as_str()));
         let run = self.describe(source);
         let kind = match run.source {
@@ -245,6 +259,7 @@ impl CommandRun {
             Source::Chunks(_) => run.grid.extend_kind(Some(&PieceKind::Chunks)).ok(),
             _ => run.grid.extend_kind(Some(&PieceKind::Lines)).ok(),
         };
+
         let piece = Some(kind.map_or_else(
             || run.check_combination(),
             |kind| run.check_commands(&kind).map(drop),
@@ -257,6 +272,7 @@ impl CommandRun {
             .join
             .as_ref()
             .map(|text| Template::for_join(&shell(text)).map(drop));
+
         let checked = [(field, piece), ("split", split), ("join", join)].into_iter();
         checked
             .filter_map(|(field, template)| Some((field, template?.err()?.describe())))

@@ -31,6 +31,7 @@ pub fn list_memories(text: &str) -> Result<Vec<String>, String> {
             "{first} is above {last}; expected the lower amount first"
         ));
     }
+
     let mut memories = vec![first.to_owned()];
     while bytes < max_bytes {
         if memories.len() == MAX_SIZES {
@@ -39,6 +40,7 @@ pub fn list_memories(text: &str) -> Result<Vec<String>, String> {
                 1 << (MAX_SIZES - 1)
             ));
         }
+
         bytes *= 2.0;
         let mebibytes = (bytes / f64::from(1 << 20)).ceil() as u64;
         memories.push(match mebibytes % 1024 {
@@ -47,6 +49,7 @@ pub fn list_memories(text: &str) -> Result<Vec<String>, String> {
             _ => format!("{mebibytes}Mi"),
         });
     }
+
     Ok(memories)
 }
 
@@ -74,6 +77,7 @@ impl CommandRun {
                 .map(str::to_owned)
                 .collect();
         };
+
         list_memories(text)
             .unwrap_or_default()
             .into_iter()
@@ -91,12 +95,14 @@ impl CommandRun {
                 Ok(sizes) => (read_amount(&sizes[0]) < MIN_MEMORY_BYTES)
                     .then(|| Problem::error("out_of_range", "a worker needs at least 64Mi")),
             });
+
         let disk = self.options.disk.as_deref().filter(|text| read_amount(text) < MIN_MEMORY_BYTES).map(|text| {
             Problem::error(
                 "quantity",
                 format!("`{text}` is not an amount of disk space; expected 64Mi or more, such as 20Gi"),
             )
         });
+
         memory
             .map(|problem| problem.at("memory"))
             .into_iter()
@@ -138,6 +144,7 @@ fn find_limit_problem(
     } else {
         None
     };
+
     let message = if let Some(quota) = limits.quota.get(resource).filter(exceeds) {
         format!(
             "{amount} is more than the tenant's whole quota of {quota}; ask for less, or for a larger quota"
@@ -164,5 +171,6 @@ fn find_limit_problem(
             .filter(|min| read_amount(amount) < read_amount(min))?;
         format!("{amount} is less than the {min} that a worker of this tenant must ask for")
     };
+
     Some(Problem::error("out_of_range", message).at(field))
 }

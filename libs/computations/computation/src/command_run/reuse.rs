@@ -56,6 +56,7 @@ impl<'u> UploadedFiles<'u> {
                     .collect::<Vec<_>>(),
             );
         }
+
         self.upload
             .find_requirements()
             .iter()
@@ -66,6 +67,7 @@ impl<'u> UploadedFiles<'u> {
         for file in self.upload.select(FileRole::Source) {
             signature.add(&file.path.to_string(), &file.parts);
         }
+
         Basis {
             signature,
             settings: None,

@@ -19,13 +19,16 @@ impl RunSpec {
                 .iter()
                 .filter(|status| status.health == Health::Progressing)
         };
+
         if let Some(outage) = unready().find(|status| status.reason == "Unavailable") {
             return Some(format!("waiting, because {}", outage.message));
         }
+
         let coordinator = unready().find(|status| status.object.kind == "Job");
         if let Some(obstacle) = coordinator.and_then(|status| self.name_obstacle(status, 0)) {
             return Some(format!("the coordinator is waiting for {obstacle}"));
         }
+
         (0..self.count_sizes())
             .rev()
             .find_map(|size| {
@@ -35,6 +38,7 @@ impl RunSpec {
                     Some(queued) if status.reason == QUEUED => queued.to_owned(),
                     _ => self.name_obstacle(status, size)?,
                 };
+
                 Some(match self.find_memory(size) {
                     Some(memory) if size > 0 => {
                         format!("pieces that need {memory} are waiting for {obstacle}")
@@ -75,11 +79,13 @@ impl RunSpec {
             ("Insufficient nvidia.com/gpu", "a free GPU".to_owned()),
             ("Too many pods", "room for another pod".to_owned()),
         ];
+
         let needs: Vec<String> = needs
             .into_iter()
             .filter(|(text, _)| says(text))
             .map(|(_, need)| need)
             .collect();
+
         let detail = status
             .message
             .split_once(": ")
@@ -94,6 +100,7 @@ impl RunSpec {
                 _ => None,
             };
         };
+
         Some(match failure {
             PodFailure::Unschedulable if !needs.is_empty() => {
                 format!("a node with {}", needs.join(" and "))

@@ -23,6 +23,7 @@ impl RunSpec {
         if status.done <= status.reused {
             return advice;
         }
+
         let cpu_seconds = hours.cpu * 3_600.0;
         if cpu_seconds >= MIN_RESERVED_SECONDS && status.cpu_seconds < cpu_seconds * LOW_USE {
             let reserved = format_seconds(cpu_seconds);
@@ -31,6 +32,7 @@ impl RunSpec {
                 "the run reserved {reserved} of CPU time and used {used}; a lower --cpu would cost less"
             ));
         }
+
         let memory = self.find_memory(0).unwrap_or_default();
         let bytes = Quantity::parse(memory).map_or(0.0, Quantity::to_f64);
         let is_large = bytes >= MIN_MEMORY_BYTES && hours.gib * 3_600.0 >= MIN_RESERVED_SECONDS;
@@ -40,6 +42,7 @@ impl RunSpec {
                 "each worker reserved {memory}, and no piece used more than {used}; a lower --memory would cost less"
             ));
         }
+
         advice
     }
 }

@@ -147,9 +147,10 @@ impl Applier {
             .map(|(desired, written)| (desired, written.live));
         let mut pairs: Vec<ObjectPair> = written.chain(held).collect();
         let emptied = self.succession.take_emptied(&mut pairs);
-        let pods = match pairs.iter().any(|pair| self.pods.needs_pods_to_end(pair)) {
-            true => Box::pin(self.pods.read_pods(&pairs, &task_namespaces)).await?,
-            false => Pods::default(),
+        let pods = if pairs.iter().any(|pair| self.pods.needs_pods_to_end(pair)) {
+            Box::pin(self.pods.read_pods(&pairs, &task_namespaces)).await?
+        } else {
+            Pods::default()
         };
         let mut observation = observe(
             &mut pairs,
@@ -299,7 +300,10 @@ impl Applier {
                     job.clone(),
                 );
             }
-            let Some(live) = written.live.as_ref().filter(|_| desired.kind.is_namespaced) else {
+            if !desired.kind.is_namespaced {
+                continue;
+            }
+            let Some(live) = &written.live else {
                 continue;
             };
             task_namespace

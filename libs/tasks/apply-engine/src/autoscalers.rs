@@ -103,18 +103,24 @@ async fn list_workloads_scaled_by(
         }
         Err(error) => return Err(error),
     };
-    let is_pruned = |autoscaler: &Value| {
-        let name = view::text(autoscaler, "/metadata/name");
-        pruned
-            .iter()
-            .any(|o| o.kind == kind.kind && o.namespace == namespace && o.name == name)
-    };
     let remaining = view::list(&list, "/items").iter().filter(|autoscaler| {
-        !is_pruned(autoscaler)
+        !is_pruned(autoscaler, kind, namespace, pruned)
             && !view::is_terminating(autoscaler)
             && !belongs_to_scaled_object(autoscaler)
     });
     Ok(Some(remaining.map(read_scaled_workload).collect()))
+}
+
+fn is_pruned(
+    autoscaler: &Value,
+    kind: AutoscalerKind,
+    namespace: &str,
+    pruned: &[ObjectRef],
+) -> bool {
+    let name = view::text(autoscaler, "/metadata/name");
+    pruned
+        .iter()
+        .any(|o| o.kind == kind.kind && o.namespace == namespace && o.name == name)
 }
 
 /// Returns true for a HorizontalPodAutoscaler that KEDA created. Its ScaledObject counts instead, because the

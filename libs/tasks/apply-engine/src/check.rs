@@ -168,18 +168,19 @@ impl Checker {
         let parents = live.extract_if(.., |o| {
             view::kind(o) == Kind::ConfigMap && parent::is_parent(o, &manager)
         });
-        let task_namespace = |parent: Value| {
-            let records = ApplyRecords::read(&parent);
-            (
-                view::text(&parent, "/metadata/namespace").to_owned(),
-                TaskNamespace {
-                    parent,
-                    records,
-                    intents: Default::default(),
-                },
-            )
-        };
-        parents.map(task_namespace).collect()
+        parents
+            .map(|parent| {
+                let records = ApplyRecords::read(&parent);
+                (
+                    view::text(&parent, "/metadata/namespace").to_owned(),
+                    TaskNamespace {
+                        parent,
+                        records,
+                        intents: Default::default(),
+                    },
+                )
+            })
+            .collect()
     }
 }
 

@@ -24,9 +24,10 @@ pub(crate) fn explain_refusal(desired: &DesiredObject, live: Option<&Value>) -> 
     let (field, message) = match differs {
         Some(Difference { field, size: Some((from, to)) }) => {
             let claims = format!("a StatefulSet cannot change the size of existing claims (from {from} to {to})");
-            let advice = match Quantity::parse(&to) < Quantity::parse(&from) {
-                true => format!("a claim cannot shrink: restore {from}"),
-                false => format!("to keep the data, enlarge the PersistentVolumeClaims themselves, then {recreate}"),
+            let advice = if Quantity::parse(&to) < Quantity::parse(&from) {
+                format!("a claim cannot shrink: restore {from}")
+            } else {
+                format!("to keep the data, enlarge the PersistentVolumeClaims themselves, then {recreate}")
             };
             (field, format!("{claims}; {advice}"))
         }

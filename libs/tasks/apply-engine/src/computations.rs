@@ -45,10 +45,12 @@ pub(crate) fn allow_waiting(pairs: &[ObjectPair], assessments: &mut [Assessment]
         .filter(|((desired, _), _)| desired.is_job());
     let is_complete = jobs.all(|(_, assessment)| assessment.phase == Phase::Current);
     let has_runners = pairs.iter().any(|(desired, _)| is_runner(desired));
-    let is_ready = |live: &Value| view::int(live, "/status/readyReplicas") > 0;
-    let has_worker = pairs
-        .iter()
-        .any(|(desired, live)| is_runner(desired) && live.as_ref().is_some_and(is_ready));
+    let has_worker = pairs.iter().any(|(desired, live)| {
+        is_runner(desired)
+            && live
+                .as_ref()
+                .is_some_and(|live| view::int(live, "/status/readyReplicas") > 0)
+    });
     for ((desired, _), assessment) in pairs.iter().zip(assessments) {
         if is_complete && has_runners && (is_runner(desired) || is_rule(desired)) {
             *assessment = Assessment::new(Phase::Current, "", String::new());
@@ -179,11 +181,11 @@ async fn delete_workers(
 }
 
 async fn stop_job(cluster: &TaskApi, job: &Value, pods: &[Value]) -> Result<(), StepError> {
-    let is_running = |pod: &&Value| {
-        view::text(pod, "/status/phase") == "Running" && health::belongs_to(pod, job)
-    };
     let stop = json!({"spec": {"activeDeadlineSeconds": 1}});
-    let Some(pod) = pods.iter().find(is_running) else {
+    let Some(pod) = pods
+        .iter()
+        .find(|pod| view::text(pod, "/status/phase") == "Running" && health::belongs_to(pod, job))
+    else {
         return cluster.patch_live(job, "stop", &stop).await;
     };
     cluster

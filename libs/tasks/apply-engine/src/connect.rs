@@ -89,8 +89,10 @@ impl ClusterSettings {
         config.connect_timeout = Some(CONNECT_TIMEOUT);
         // kube compares NO_PROXY with the proxy's address instead of the cluster's, so the proxy is chosen here.
         config.proxy_url = None;
-        let variable = |name: &str| std::env::var(name).ok();
-        let proxy = proxy::choose_proxy(&config.cluster_url, proxy_url, variable).map_err(Error)?;
+        let proxy = proxy::choose_proxy(&config.cluster_url, proxy_url, |name| {
+            std::env::var(name).ok()
+        })
+        .map_err(Error)?;
         Ok(Self { config, proxy })
     }
 

@@ -41,10 +41,6 @@ impl Credentials {
 
     /// Reads a live Secret. Skips values that are not text, which only somebody else can have written.
     pub(crate) fn from_secret(secret: &Value) -> Self {
-        let decode = |(name, value): (&String, &Value)| {
-            let bytes = STANDARD.decode(value.as_str()?).ok()?;
-            Some((name.clone(), String::from_utf8(bytes).ok()?))
-        };
         Self {
             generation: view::annotation(secret, CREDENTIALS)
                 .parse()
@@ -53,7 +49,10 @@ impl Credentials {
                 .as_object()
                 .into_iter()
                 .flatten()
-                .filter_map(decode)
+                .filter_map(|(name, value)| {
+                    let bytes = STANDARD.decode(value.as_str()?).ok()?;
+                    Some((name.clone(), String::from_utf8(bytes).ok()?))
+                })
                 .collect(),
         }
     }

@@ -341,9 +341,10 @@ pub(crate) fn find_listed_kind(
 /// needs neither.
 fn build_release_patch(object: &Value, manager: &str, heir: Option<&Task>) -> Option<Value> {
     let owners = view::list(object, "/metadata/ownerReferences");
-    let is_parent =
-        |owner: &Value| owner["kind"] == "ConfigMap" && view::text(owner, "/name") == manager;
-    let others: Vec<_> = owners.iter().filter(|owner| !is_parent(owner)).collect();
+    let others: Vec<_> = owners
+        .iter()
+        .filter(|owner| !refers_to_parent(owner, manager))
+        .collect();
     let name = heir.map(|task| task.name.as_str());
     if others.len() == owners.len() && view::annotation(object, KEPT_BY) == name.unwrap_or_default()
     {
@@ -360,6 +361,10 @@ fn build_release_patch(object: &Value, manager: &str, heir: Option<&Task>) -> Op
         patch["metadata"]["labels"][TENANT] = task.key.tenant.as_str().into();
     }
     Some(patch)
+}
+
+fn refers_to_parent(owner: &Value, manager: &str) -> bool {
+    owner["kind"] == "ConfigMap" && view::text(owner, "/name") == manager
 }
 
 /// Returns why an object still exists.
@@ -396,9 +401,10 @@ fn describe_owners(object: &Value) -> String {
     let names: Vec<_> = owners
         .map(|o| format!("{}/{}", view::text(o, "/kind"), view::text(o, "/name")))
         .collect();
-    match names.is_empty() {
-        true => "not deleted yet; another program may have created it again".to_owned(),
-        false => format!("not deleted yet; owner: {}", names.join(", ")),
+    if names.is_empty() {
+        "not deleted yet; another program may have created it again".to_owned()
+    } else {
+        format!("not deleted yet; owner: {}", names.join(", "))
     }
 }
 

@@ -62,9 +62,15 @@ pub(crate) fn need_not_wait(
     live: Option<&Value>,
     task_namespaces: &BTreeMap<String, TaskNamespace>,
 ) -> bool {
-    let is_written = || live.is_some_and(|live| desired.has_spec_of(live));
-    let has_run = || find_job_record(desired, task_namespaces).is_some();
-    desired.dependencies().is_empty() || (!desired.is_outdated && (is_written() || has_run()))
+    if desired.dependencies().is_empty() {
+        return true;
+    }
+    if desired.is_outdated {
+        return false;
+    }
+
+    let is_written = live.is_some_and(|live| desired.has_spec_of(live));
+    is_written || find_job_record(desired, task_namespaces).is_some()
 }
 
 /// Marks held-back objects as waiting, because their live versions belong to an earlier revision and say nothing about

@@ -80,13 +80,16 @@ pub(crate) fn desired_objects(rendered: &Rendered) -> Vec<DesiredObject> {
 /// Returns all objects of a revision, which has only allowed kinds after rendering.
 pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObject> {
     let scaled = list_scaled_workloads(rendered);
-    let of_known_kind = |object| {
-        Some(DesiredObject::new(
-            find_kind(object, &rendered.extra_kinds)?,
-            object,
-        ))
-    };
-    let mut all: Vec<_> = rendered.objects.iter().filter_map(of_known_kind).collect();
+    let mut all: Vec<_> = rendered
+        .objects
+        .iter()
+        .filter_map(|object| {
+            Some(DesiredObject::new(
+                find_kind(object, &rendered.extra_kinds)?,
+                object,
+            ))
+        })
+        .collect();
     let manifests = rendered.objects.iter().map(|object| &object.manifest);
     let without_status: BTreeSet<_> = manifests
         .filter(|manifest| is_definition(manifest) && !definitions::may_have_status(manifest))
@@ -123,15 +126,14 @@ pub(crate) fn find_known_kind(
     kind: &str,
     extra_kinds: &[ExtraKind],
 ) -> Option<&'static AllowedKind> {
-    let find_extra = || {
-        let extra = extra_kinds
-            .iter()
-            .find(|extra| extra.matches(api_version, kind))?;
-        Some(manifests::intern_kind(api_version, extra))
-    };
     kinds::find_allowed_kind(api_version, kind)
         .or_else(|| find_kubernetes_kind(api_version, kind))
-        .or_else(find_extra)
+        .or_else(|| {
+            let extra = extra_kinds
+                .iter()
+                .find(|extra| extra.matches(api_version, kind))?;
+            Some(manifests::intern_kind(api_version, extra))
+        })
 }
 
 /// Sets `policyTypes` to the API server's default. Otherwise a policy that was created without egress rules would keep
@@ -386,10 +388,8 @@ impl DesiredObject {
                 .into_iter()
                 .for_each(|map| content[map] = Value::Null);
         }
-        if let Some(data) = content
-            .get_mut("data")
-            .and_then(Value::as_object_mut)
-            .filter(|_| self.is_secret())
+        if self.is_secret()
+            && let Some(data) = content.get_mut("data").and_then(Value::as_object_mut)
         {
             // The hash is visible to more people than the Secret, and could be used to guess a short value.
             data.values_mut().for_each(|value| *value = Value::Null);

@@ -74,17 +74,16 @@ fn find_reader(
     if !["ConfigMap", "Secret"].contains(&setting.kind.as_str()) {
         return None;
     }
-    let reads = |workload: &&Value| {
-        !matches!(view::kind(workload), Kind::Job | Kind::Pod)
-            && list_references(workload)
-                .iter()
-                .any(|found| found.setting == *setting && accepts(found.is_optional))
-    };
     current
         .objects
         .iter()
         .map(|object| &object.manifest)
-        .find(reads)
+        .find(|workload| {
+            !matches!(view::kind(workload), Kind::Job | Kind::Pod)
+                && list_references(workload)
+                    .iter()
+                    .any(|found| found.setting == *setting && accepts(found.is_optional))
+        })
         .map(view::object_ref)
 }
 

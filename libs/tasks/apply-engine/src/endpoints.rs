@@ -79,12 +79,12 @@ fn find_doubtful_services<'a>(
         .enumerate()
         .filter(|(_, (desired, _))| desired.kind.id == Kind::Service)
     {
-        let Some(service) = live
-            .as_ref()
-            .filter(|_| observation.objects[index].health == Health::Healthy)
-        else {
+        let Some(service) = live else {
             continue;
         };
+        if observation.objects[index].health != Health::Healthy {
+            continue;
+        }
         let selector = &service["spec"]["selector"];
         let has_selector =
             selects_labels(selector, selector) && service["spec"]["type"] != "ExternalName";

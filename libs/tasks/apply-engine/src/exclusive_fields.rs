@@ -152,15 +152,15 @@ fn list_item_key(schema: &ValueSchema, item: &Value) -> Map<String, Value> {
         .as_ref()
         .and_then(|item| item.referenced_type())
         .map(|kind| &kind.fields);
-    let default = |key: &String| {
-        fields
-            .and_then(|fields| fields.get(key))
-            .and_then(|field| field.default.clone())
-    };
-    let value = |key: &String| item.get(key).cloned().or_else(|| default(key));
     schema
         .keys
         .iter()
-        .filter_map(|key| Some((key.clone(), value(key)?)))
+        .filter_map(|key| {
+            let value = match item.get(key) {
+                Some(value) => value.clone(),
+                None => fields?.get(key)?.default.clone()?,
+            };
+            Some((key.clone(), value))
+        })
         .collect()
 }

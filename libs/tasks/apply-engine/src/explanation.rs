@@ -182,14 +182,17 @@ fn newest_events(
         .copied()
         .collect();
     newest.sort_by_key(|event| std::cmp::Reverse(view::resource_version(event)));
-    let line = |event: &Value| {
-        format!(
-            "{}: {}",
-            view::text(event, "/reason"),
-            crate::problems::shorten(view::text(event, "/message"))
-        )
-    };
-    newest.into_iter().take(MAX_EVENTS).map(line).collect()
+    newest
+        .into_iter()
+        .take(MAX_EVENTS)
+        .map(|event| {
+            format!(
+                "{}: {}",
+                view::text(event, "/reason"),
+                crate::problems::shorten(view::text(event, "/message"))
+            )
+        })
+        .collect()
 }
 
 fn summarize(objects: &[ObjectStatus], verdict: &Verdict) -> String {

@@ -51,7 +51,7 @@ pub(crate) fn add_labels(
         Kind::Deployment | Kind::StatefulSet => manifest.pointer_mut("/spec/template"),
         Kind::CronJob => manifest.pointer_mut("/spec/jobTemplate"),
         Kind::Job if is_coordinator(desired) => {
-            if let Some(live) = live.filter(|_| !has_started) {
+            if !has_started && let Some(live) = live {
                 manifest["metadata"]["labels"][QUEUE_LABEL] = view::label(live, QUEUE_LABEL).into();
             }
             None
@@ -128,13 +128,14 @@ pub(crate) fn has_coordinator(pod: &Value) -> bool {
 
 /// Returns a problem for each object that would get around the queue, if pods go through one.
 pub(crate) fn find_queue_problems(queue: Option<&str>, pairs: &[ObjectPair]) -> Vec<Problem> {
-    let has_pods =
-        |desired: &&DesiredObject| desired.kind.template.is_some() || desired.kind.is_extra;
+    if queue.is_none() {
+        return vec![];
+    }
+
     let checked = pairs
         .iter()
         .map(|(desired, _)| desired)
-        .filter(|_| queue.is_some())
-        .filter(has_pods);
+        .filter(|desired| desired.kind.template.is_some() || desired.kind.is_extra);
     checked
         .filter_map(|desired| Some(desired.locate_problem(find_queue_problem(desired)?)))
         .collect()
@@ -179,15 +180,9 @@ fn find_kueue_key(value: &Value) -> Option<&str> {
     match value {
         Value::Array(items) => items.iter().find_map(find_kueue_key),
         Value::Object(fields) => {
-            let is_metadata = |name: &str| {
-                name != "matchLabels"
-                    && ["labels", "annotations"]
-                        .iter()
-                        .any(|end| name.to_lowercase().ends_with(end))
-            };
             let maps = fields
                 .iter()
-                .filter(|(name, _)| is_metadata(name))
+                .filter(|(name, _)| is_metadata_map(name))
                 .filter_map(|(_, map)| map.as_object());
             let own = maps
                 .flat_map(|map| map.keys())
@@ -197,6 +192,13 @@ fn find_kueue_key(value: &Value) -> Option<&str> {
         }
         _ => None,
     }
+}
+
+fn is_metadata_map(name: &str) -> bool {
+    name != "matchLabels"
+        && ["labels", "annotations"]
+            .iter()
+            .any(|end| name.to_lowercase().ends_with(end))
 }
 
 /// Returns true for a Job that Kueue has not admitted.

@@ -37,13 +37,15 @@ pub(crate) fn extract(fields: &Value, live: &Value) -> Value {
         return live.clone();
     };
     match live {
-        Value::Object(live) => {
-            let named = |(member, below): (&String, &Value)| {
-                let name = member.strip_prefix("f:")?;
-                Some((name.to_owned(), extract(below, live.get(name)?)))
-            };
-            Value::Object(members.iter().filter_map(named).collect())
-        }
+        Value::Object(live) => Value::Object(
+            members
+                .iter()
+                .filter_map(|(member, below)| {
+                    let name = member.strip_prefix("f:")?;
+                    Some((name.to_owned(), extract(below, live.get(name)?)))
+                })
+                .collect(),
+        ),
         Value::Array(items) => items
             .iter()
             .filter_map(|item| extract_item(members, item))
@@ -161,7 +163,11 @@ pub(crate) fn remove_value(object: &mut Value, path: &[String]) {
 
 /// Formats a path as the API server does in conflicts, for example `.spec.containers[name="web"].image`.
 pub(crate) fn format_path(path: &[String]) -> String {
-    let format_member = |member: &String| match (member.strip_prefix("f:"), parse_keys(member)) {
+    path.iter().map(|member| format_member(member)).collect()
+}
+
+fn format_member(member: &str) -> String {
+    match (member.strip_prefix("f:"), parse_keys(member)) {
         (Some(name), _) => format!(".{name}"),
         (_, Some(keys)) => {
             format!(
@@ -173,22 +179,20 @@ pub(crate) fn format_path(path: &[String]) -> String {
             )
         }
         _ => format!("[={}]", member.trim_start_matches("v:")),
-    };
-    path.iter().map(format_member).collect()
+    }
 }
 
 /// Returns true if only other managers own a key.
 pub(crate) fn is_foreign_key(live: &Value, map: &str, key: &str, manager: &str) -> bool {
-    let owns = |entry: &&Value| {
-        [map, "stringData"].iter().any(|map| {
-            entry["fieldsV1"][format!("f:{map}")]
-                .get(format!("f:{key}"))
-                .is_some()
-        })
-    };
     let mut owners = view::list(live, "/metadata/managedFields")
         .iter()
-        .filter(owns)
+        .filter(|entry| {
+            [map, "stringData"].iter().any(|map| {
+                entry["fieldsV1"][format!("f:{map}")]
+                    .get(format!("f:{key}"))
+                    .is_some()
+            })
+        })
         .peekable();
     owners.peek().is_some() && owners.all(|entry| entry["manager"] != manager)
 }

@@ -91,11 +91,6 @@ impl OwnerCheck {
                 desired.takeable_uid = obstacle
                     .is_none()
                     .then(|| view::text(live, "/metadata/uid").to_owned());
-                let unasked = || {
-                    format!(
-                        "already exists, and no live task has it: take it with {TAKE_OVER_OPTION}"
-                    )
-                };
                 let code = if view::label(live, annotations::TASK).is_empty() {
                     "already_exists"
                 } else {
@@ -105,7 +100,11 @@ impl OwnerCheck {
                     None if self.take_over || self.is_due(desired, live).await? => {
                         would_repeat_job(desired, live).then(|| REPEATED_JOB.to_owned())
                     }
-                    obstacle => Some(obstacle.unwrap_or_else(unasked)),
+                    obstacle => Some(obstacle.unwrap_or_else(|| {
+                    format!(
+                        "already exists, and no live task has it: take it with {TAKE_OVER_OPTION}"
+                    )
+                })),
                 };
                 foreign.extend(text.map(|text| desired.locate_problem(Problem::error(code, text))));
             }

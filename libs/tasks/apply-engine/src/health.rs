@@ -38,10 +38,9 @@ const NEW_POD_TIME: jiff::SignedDuration = jiff::SignedDuration::from_mins(2);
 
 /// Returns true for a pod that has changed so recently that it may still have to stay up.
 pub(crate) fn is_new_pod(object: &Value) -> bool {
-    let is_recent = |at: Timestamp| Timestamp::now().duration_since(at) < NEW_POD_TIME;
     object["kind"] == "Pod"
         && object["status"]["phase"] == "Running"
-        && last_change(object).is_some_and(is_recent)
+        && last_change(object).is_some_and(|at| Timestamp::now().duration_since(at) < NEW_POD_TIME)
 }
 
 /// Assesses a live object by the rules. The pods can explain why it is not ready.
@@ -70,9 +69,10 @@ pub(crate) fn assess_with(live: &Value, data: &PodData<'_>) -> Assessment {
         return waiting;
     }
     if assessment.phase == Phase::Current {
-        return match data.stable_time.applies_to(live) {
-            true => stability::require_stability(assessment, &own(), data),
-            false => assessment,
+        return if data.stable_time.applies_to(live) {
+            stability::require_stability(assessment, &own(), data)
+        } else {
+            assessment
         };
     }
     let own = own();

@@ -41,22 +41,23 @@ pub fn reduce_manifest(manifest: &Value) -> Value {
 /// except for data that may be deleted. Objects of custom kinds are kept, but no longer reported, because an
 /// `ObjectRef` lacks the plural of the kind, which requests need.
 pub fn revision_of_kept_objects(kept: &[ObjectRef]) -> Rendered {
-    let render = |object: &ObjectRef| {
-        let mut manifest = json!({
-            "apiVersion": object.api_version,
-            "kind": object.kind,
-            "metadata": {"name": object.name, "namespace": object.namespace, "annotations": {KEPT_EARLIER: "true"}},
-        });
-        let kind = crate::desired::find_known_kind(&object.api_version, &object.kind, &[]);
-        if !kind.is_some_and(|kind| kind.is_volume() || kind.contains_objects()) {
-            manifest["metadata"]["annotations"][ON_DELETE] = "keep".into();
-        }
-        to_rendered(manifest)
-    };
     Rendered {
-        objects: kept.iter().map(render).collect(),
+        objects: kept.iter().map(render_kept_object).collect(),
         ..Rendered::default()
     }
+}
+
+fn render_kept_object(object: &ObjectRef) -> RenderedObject {
+    let mut manifest = json!({
+        "apiVersion": object.api_version,
+        "kind": object.kind,
+        "metadata": {"name": object.name, "namespace": object.namespace, "annotations": {KEPT_EARLIER: "true"}},
+    });
+    let kind = crate::desired::find_known_kind(&object.api_version, &object.kind, &[]);
+    if !kind.is_some_and(|kind| kind.is_volume() || kind.contains_objects()) {
+        manifest["metadata"]["annotations"][ON_DELETE] = "keep".into();
+    }
+    to_rendered(manifest)
 }
 
 /// Returns true for an object of [`revision_of_kept_objects`].

@@ -51,7 +51,7 @@ pub(crate) fn decide(
     record: Option<&JobRecord>,
 ) -> JobAction {
     let is_repeated = runs_again(desired, live, record);
-    let record = record.filter(|_| !is_repeated);
+    let record = if is_repeated { None } else { record };
     let Some(live) = live else {
         // The Job ran and was deleted, by its TTL or by a person.
         return if record.is_some() {
@@ -240,11 +240,13 @@ pub(crate) fn find_job_limit_problem<'a>(
     jobs: impl Iterator<Item = &'a DesiredObject>,
     records: &ApplyRecords,
 ) -> Option<Problem> {
-    let is_new = |job: &&DesiredObject| records.job(&job.object.name, &job.spec_hash()).is_none();
-    let new_jobs: Vec<_> = jobs.filter(is_new).collect();
-    let first = new_jobs
-        .first()
-        .filter(|_| !records.has_room_for(&new_jobs))?;
+    let new_jobs: Vec<_> = jobs
+        .filter(|job| records.job(&job.object.name, &job.spec_hash()).is_none())
+        .collect();
+    let first = new_jobs.first()?;
+    if records.has_room_for(&new_jobs) {
+        return None;
+    }
     Some(first.locate_problem(Problem::error("too_many_jobs", TOO_MANY_JOBS)))
 }
 

@@ -137,14 +137,13 @@ impl LogSource {
             .into_iter()
             .flat_map(|list| view::list(pod, list))
             .map(|c| view::text(c, "/name"));
-        let source = |container: &str| Self {
-            namespace: view::text(pod, "/metadata/namespace").to_owned(),
-            pod: view::text(pod, "/metadata/name").to_owned(),
-            container: container.to_owned(),
-        };
         names
             .filter(|name| wanted.is_empty() || *name == wanted)
-            .map(source)
+            .map(|container| Self {
+                namespace: view::text(pod, "/metadata/namespace").to_owned(),
+                pod: view::text(pod, "/metadata/name").to_owned(),
+                container: container.to_owned(),
+            })
             .collect()
     }
 

@@ -202,14 +202,9 @@ pub(crate) fn describe_additions(
         return None;
     }
     let ManualFields { added, .. } = ManualFields::find(live, &desired.manifest, None, manager);
-    let is_mark = |member: &String| {
-        ["f:kubectl.kubernetes.io/", "f:marea.dev/"]
-            .iter()
-            .any(|mark| member.starts_with(mark))
-    };
-    let added = added
-        .iter()
-        .filter(|path| CONTENTS.contains(&path[0].as_str()) && !path.iter().any(is_mark));
+    let added = added.iter().filter(|path| {
+        CONTENTS.contains(&path[0].as_str()) && !path.iter().any(|member| is_mark(member))
+    });
     let names: Vec<_> = added
         .map(|path| fields::format_path(path).split_off(1))
         .collect();
@@ -227,4 +222,10 @@ pub(crate) fn describe_additions(
         "has more than its files say, and keeps it: {listed}{more}; add that to the files, or remove it with kubectl"
     );
     Some(desired.locate_problem(Problem::warning("field_added", text)))
+}
+
+fn is_mark(member: &str) -> bool {
+    ["f:kubectl.kubernetes.io/", "f:marea.dev/"]
+        .iter()
+        .any(|mark| member.starts_with(mark))
 }

@@ -2,7 +2,6 @@
 //! Secret with the old ones.
 
 use schema::kinds::Kind;
-use serde_json::Value;
 use task_model::{ObjectRef, Problem, annotations::TENANT};
 
 use crate::{
@@ -82,14 +81,14 @@ async fn list_generated_secrets(
         .list_selected(Kind::Secret.definition(), namespace, &selector)
         .await?;
 
-    let is_own = |secret: &Value| {
-        matches!(find_owner(Some(secret), task), Owner::ThisTask { .. })
-            || is_kept_for(secret, task)
-    };
     let generated = secrets
         .items
         .iter()
-        .filter(|secret| is_generated_secret(secret) && is_own(secret));
+        .filter(|secret| is_generated_secret(secret))
+        .filter(|&secret| {
+            matches!(find_owner(Some(secret), task), Owner::ThisTask { .. })
+                || is_kept_for(secret, task)
+        });
     Ok(generated.map(view::object_ref).collect())
 }
 

@@ -72,30 +72,25 @@ impl Engine {
 }
 
 fn list_quota_uses(quota: &Value, pods: &[Value]) -> Vec<QuotaUse> {
-    let describe = |(resource, limit): (&String, &Value)| QuotaUse {
-        resource: resource.clone(),
-        used: quota["status"]["used"][resource]
-            .as_str()
-            .map_or_else(|| sum_pods(resource, pods), str::to_owned),
-        limit: limit.as_str().unwrap_or_default().to_owned(),
-    };
     read_caps(quota)
         .as_object()
         .into_iter()
         .flatten()
-        .map(describe)
+        .map(|(resource, limit)| QuotaUse {
+            resource: resource.clone(),
+            used: quota["status"]["used"][resource]
+                .as_str()
+                .map_or_else(|| sum_pods(resource, pods), str::to_owned),
+            limit: limit.as_str().unwrap_or_default().to_owned(),
+        })
         .collect()
 }
 
 /// Returns how much of a resource the pods on nodes have, for the limits that Kueue enforces.
 fn sum_pods(resource: &str, pods: &[Value]) -> String {
-    let has_node = |pod: &&Value| {
-        !view::text(pod, "/spec/nodeName").is_empty()
-            && !matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed")
-    };
     let mut count = 0;
     let mut sum = Reserved::default();
-    for pod in pods.iter().filter(has_node) {
+    for pod in pods.iter().filter(|pod| occupies_node(pod)) {
         count += 1;
         sum.add_times(read_reserved(pod), 1.0);
     }
@@ -106,4 +101,9 @@ fn sum_pods(resource: &str, pods: &[Value]) -> String {
         "requests.nvidia.com/gpu" => format!("{:.0}", sum.gpu),
         _ => "0".to_owned(),
     }
+}
+
+fn occupies_node(pod: &Value) -> bool {
+    !view::text(pod, "/spec/nodeName").is_empty()
+        && !matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed")
 }

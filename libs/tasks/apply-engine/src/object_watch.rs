@@ -155,16 +155,16 @@ impl ObjectWatch {
         events: &mut WatchEvents,
     ) -> Result<Option<WatchUpdate>, Error> {
         let max_silence = self.limits.max_silence;
-        let silent = |_| {
-            Err(Error::Later(format!(
-                "the API server sent nothing for {} s",
-                max_silence.as_secs()
-            )))
-        };
-        while let Some(mut event) = timeout(max_silence, events.next())
-            .await
-            .unwrap_or_else(silent)?
-        {
+        loop {
+            let Ok(next) = timeout(max_silence, events.next()).await else {
+                return Err(Error::Later(format!(
+                    "the API server sent nothing for {} s",
+                    max_silence.as_secs()
+                )));
+            };
+            let Some(mut event) = next? else {
+                return Ok(None);
+            };
             let object = event.get_mut("object").map(Value::take).unwrap_or_default();
             let event_type = view::text(&event, "/type");
             if event_type == "ERROR" {
@@ -182,7 +182,6 @@ impl ObjectWatch {
                 _ => {}
             }
         }
-        Ok(None)
     }
 
     /// Requests a new list if the API server no longer knows the version.

@@ -353,14 +353,13 @@ impl Findings {
         let problem = |code| {
             desired.locate_problem(Problem::error(code, format!("{reason} {message}").trim()))
         };
-        let warning = |code| desired.locate_problem(Problem::warning(code, message));
         if live.as_ref().is_some_and(health::keeps_old_pods) {
             self.with_old_pods.push(desired.object.clone());
         }
         match phase {
-            Phase::Current if reason == health::PAUSED => {
-                self.warnings.push(warning("deployment_paused"))
-            }
+            Phase::Current if reason == health::PAUSED => self
+                .warnings
+                .push(desired.locate_problem(Problem::warning("deployment_paused", message))),
             Phase::Current | Phase::Unbounded => {}
             Phase::Failed if live.is_none() && reason == DELETED => {
                 self.failed
@@ -442,14 +441,12 @@ fn collect_finished_jobs(
     pairs: &[ObjectPair],
     task_namespaces: &BTreeMap<String, TaskNamespace>,
 ) -> BTreeMap<String, FinishedJob> {
-    let known = |desired: &DesiredObject| {
-        jobs::to_finished_job(
-            find_job_record(desired, task_namespaces)?,
-            desired.spec_hash(),
-        )
-    };
     pairs
         .iter()
-        .filter_map(|(desired, _)| Some((job_key(&desired.object), known(desired)?)))
+        .filter_map(|(desired, _)| {
+            let record = find_job_record(desired, task_namespaces)?;
+            let finished = jobs::to_finished_job(record, desired.spec_hash())?;
+            Some((job_key(&desired.object), finished))
+        })
         .collect()
 }

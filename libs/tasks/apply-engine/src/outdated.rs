@@ -49,9 +49,10 @@ pub(crate) fn assess_outdated(
         if !desired.is_outdated || desired.is_setting() || assessment.reason == WAITING {
             continue;
         }
-        *assessment = match desired.is_job() {
-            true => Assessment::new(Phase::Unbounded, WAITING, "is about to run again"),
-            false => Assessment::new(Phase::InProgress, "", "its pods have earlier settings"),
+        *assessment = if desired.is_job() {
+            Assessment::new(Phase::Unbounded, WAITING, "is about to run again")
+        } else {
+            Assessment::new(Phase::InProgress, "", "its pods have earlier settings")
         };
         if !due.contains(&desired.object) {
             due.push(desired.object.clone());

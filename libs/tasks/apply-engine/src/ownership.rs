@@ -53,7 +53,14 @@ pub(crate) fn other_writer<'a>(live: &'a Value, manager: &str) -> Option<&'a str
     let others = entries
         .filter(|e| view::text(e, "/subresource").is_empty())
         .map(|e| view::text(e, "/manager"));
-    let controller =
-        |m: &str| matches!(m, "kube-controller-manager" | "kube-scheduler" | "kubelet");
-    others.into_iter().find(|m| *m != manager && !controller(m))
+    others
+        .into_iter()
+        .find(|m| *m != manager && !is_kubernetes_controller(m))
+}
+
+fn is_kubernetes_controller(manager: &str) -> bool {
+    matches!(
+        manager,
+        "kube-controller-manager" | "kube-scheduler" | "kubelet"
+    )
 }

@@ -450,15 +450,14 @@ impl Planner {
             )
         });
         let rules = KeepRules::read(&self.cluster, rendered, earlier, options, &ours).await?;
-        let is_kept = |(desired, live): &&ObjectPair| {
-            !options.prunes()
-                || live
-                    .iter()
-                    .any(|live| rules.find_reason(desired, live).is_some())
-        };
         let mut deleted: Vec<_> = ours
             .iter()
-            .filter(|pair| !is_kept(pair))
+            .filter(|(desired, live)| {
+                options.prunes()
+                    && live
+                        .iter()
+                        .all(|live| rules.find_reason(desired, live).is_none())
+            })
             .map(|(desired, _)| desired.object.clone())
             .collect();
         for (object, text) in find_needed_objects(&self.cluster, rendered, &deleted).await? {

@@ -51,12 +51,12 @@ impl Engine {
             };
             // Only Marea's own write shows that the labels are true. An operator may copy them from any field.
             let writers = view::list(&owner, "/metadata/managedFields");
-            let is_applied = |key: &TaskKey| {
+            let applier = read_task_key(&owner).filter(|key| {
                 writers
                     .iter()
                     .any(|writer| writer["manager"] == format!("marea-{}", key.id))
-            };
-            if let Some(key) = read_task_key(&owner).filter(is_applied) {
+            });
+            if let Some(key) = applier {
                 return Ok(Some(key));
             }
             reference = find_owner(&owner).clone();
@@ -79,10 +79,10 @@ async fn read_owner(api: &Api, namespace: &str, reference: &Value) -> Result<Val
         return Ok(Value::Null);
     }
     let (root, resources) = read_resources(api, api_version).await?;
-    let is_kind = |resource: &&Value| {
+    let resource = resources.iter().find(|resource| {
         resource["kind"] == reference["kind"] && !view::text(resource, "/name").contains('/')
-    };
-    let Some(resource) = resources.iter().find(is_kind) else {
+    });
+    let Some(resource) = resource else {
         return Ok(Value::Null);
     };
     let path = format!(

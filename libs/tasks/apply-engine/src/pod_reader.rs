@@ -32,16 +32,15 @@ impl PodReader {
         pairs: &[ObjectPair],
         task_namespaces: &BTreeMap<String, TaskNamespace>,
     ) -> Result<Pods, StepError> {
-        let needs_pods = |(desired, live): &&ObjectPair| {
-            let job = find_job_record(desired, task_namespaces);
-            let assessment = assess_object(desired, live.as_ref(), job, &[]);
-            desired.kind.template.is_some()
-                && (assessment.phase != Phase::Current
-                    || self.has_to_stay_up(desired, live.as_ref()))
-        };
         let namespaces = pairs
             .iter()
-            .filter(needs_pods)
+            .filter(|(desired, live)| {
+                let job = find_job_record(desired, task_namespaces);
+                let assessment = assess_object(desired, live.as_ref(), job, &[]);
+                desired.kind.template.is_some()
+                    && (assessment.phase != Phase::Current
+                        || self.has_to_stay_up(desired, live.as_ref()))
+            })
             .map(|(desired, _)| desired.object.namespace.clone())
             .collect();
         let ObjectList {
@@ -65,10 +64,11 @@ impl PodReader {
 
     /// Returns true if a revision could end on the status of this object, but its pods may say more.
     pub(crate) fn needs_pods_to_end(&self, (desired, live): &ObjectPair) -> bool {
-        let phase = live
-            .as_ref()
-            .filter(|_| desired.kind.template.is_some())
-            .map(|live| health::assess(live, &[]).phase);
+        if desired.kind.template.is_none() {
+            return false;
+        }
+
+        let phase = live.as_ref().map(|live| health::assess(live, &[]).phase);
         phase == Some(Phase::Failed)
             || (phase == Some(Phase::Current) && self.has_to_stay_up(desired, live.as_ref()))
     }
@@ -79,7 +79,10 @@ impl PodReader {
         desired: &DesiredObject,
         live: Option<&Value>,
     ) -> Result<bool, StepError> {
-        let Some(live) = live.filter(|_| self.has_to_stay_up(desired, live)) else {
+        if !self.has_to_stay_up(desired, live) {
+            return Ok(true);
+        }
+        let Some(live) = live else {
             return Ok(true);
         };
         let pods = self
@@ -97,10 +100,9 @@ impl PodReader {
 
     fn has_to_stay_up(&self, desired: &DesiredObject, live: Option<&Value>) -> bool {
         // Only the pods of a ReplicaSet show whether they have its template.
-        let needs_pods = |live| {
+        live.is_some_and(|live| {
             self.stable_time.applies_to(live) || desired.kind.id == schema::kinds::Kind::ReplicaSet
-        };
-        live.is_some_and(needs_pods) && !is_worker(desired)
+        }) && !is_worker(desired)
     }
 
     /// Lists the warnings about those pods that may have a problem which their status does not show. Sends one request

@@ -155,21 +155,20 @@ fn read_pod_time(pod: &Value, now: Timestamp) -> Option<PodTime> {
     let finished = containers
         .filter_map(|container| view::time(container, "/state/terminated/finishedAt"))
         .max();
-    let changed = || {
-        view::list(pod, "/status/conditions")
-            .iter()
-            .filter_map(|c| view::time(c, "/lastTransitionTime"))
-            .max()
-    };
     let (until, state) = match view::text(pod, "/status/phase") {
-        // If the kubelet has lost the containers, they have no time.
-        "Succeeded" | "Failed" => match view::list(pod, "/status/containerStatuses")
-            .iter()
-            .any(has_finish_time)
-        {
-            true => (finished.unwrap_or(started), PodState::Ended),
-            false => (finished.max(changed()).unwrap_or(started), PodState::Gone),
-        },
+        "Succeeded" | "Failed" => {
+            let statuses = view::list(pod, "/status/containerStatuses");
+            if statuses.iter().any(has_finish_time) {
+                (finished.unwrap_or(started), PodState::Ended)
+            } else {
+                // If the kubelet has lost the containers, they have no time.
+                let changed = view::list(pod, "/status/conditions")
+                    .iter()
+                    .filter_map(|c| view::time(c, "/lastTransitionTime"))
+                    .max();
+                (finished.max(changed).unwrap_or(started), PodState::Gone)
+            }
+        }
         _ => (now, PodState::Running),
     };
     Some(PodTime {

@@ -72,12 +72,13 @@ fn describe_invalid_field(
         return claim_templates::explain_refusal(desired, live);
     }
     let immutable = cause.message.contains("immutable") || cause.message.contains("updates to");
-    let (code, advice) = match immutable {
-        true => (
+    let (code, advice) = if immutable {
+        (
             "immutable_field",
             "; it cannot change in place: give the object another name, or delete it first",
-        ),
-        false => ("refused_by_cluster", ""),
+        )
+    } else {
+        ("refused_by_cluster", "")
     };
     let text = match (desired.has_secret_values(), immutable) {
         (true, true) => "field is immutable",
@@ -89,9 +90,10 @@ fn describe_invalid_field(
 
 /// Removes the value from `Invalid value: {…}: field is immutable`.
 fn without_value(message: &str) -> &str {
-    match message.starts_with("Invalid value: ") {
-        true => message.rsplit_once(": ").map_or(message, |(_, text)| text),
-        false => message,
+    if message.starts_with("Invalid value: ") {
+        message.rsplit_once(": ").map_or(message, |(_, text)| text)
+    } else {
+        message
     }
 }
 

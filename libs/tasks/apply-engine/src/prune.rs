@@ -66,13 +66,17 @@ pub(crate) fn dropped_objects(current: &Rendered, earlier: &[Rendered]) -> Vec<D
         .iter()
         .map(identity)
         .collect();
-    let is_left_out = |object: &ObjectRef| current.left_out.iter().any(|hook| hook.is_same(object));
     let dropped = earlier
         .iter()
         .flat_map(desired_objects)
         .filter(|desired| seen.insert(identity(desired)));
     dropped
-        .filter(|desired| !is_left_out(&desired.object))
+        .filter(|desired| {
+            !current
+                .left_out
+                .iter()
+                .any(|hook| hook.is_same(&desired.object))
+        })
         .collect()
 }
 
@@ -185,12 +189,10 @@ pub(crate) async fn find_prune_problem(
     });
     let mut there: BTreeSet<ObjectRef> = ours.map(|(desired, _)| desired.object).collect();
     // Of the objects that stay, Jobs may have been deleted after their end, and others may wait for dependencies.
-    let may_be_absent =
-        |desired: &DesiredObject| desired.is_job() || !desired.dependencies().is_empty();
     there.extend(
         desired_objects(current)
             .into_iter()
-            .filter(may_be_absent)
+            .filter(|desired| desired.is_job() || !desired.dependencies().is_empty())
             .map(|desired| desired.object),
     );
     let mut earlier = earlier.to_vec();
@@ -370,14 +372,15 @@ async fn take_needed_objects(
     current: &Rendered,
     observation: &Observation,
 ) -> Result<Option<Problem>, StepError> {
+    if deletable.is_empty() {
+        return Ok(None);
+    }
+
     let with_old_pods = &observation.with_old_pods;
     let paused = with_old_pods
         .iter()
         .find(|workload| Kind::of(&workload.api_version, &workload.kind) == Kind::Deployment);
-    let workload = paused
-        .or(with_old_pods.first())
-        .filter(|_| !deletable.is_empty());
-    let Some(workload) = workload else {
+    let Some(workload) = paused.or(with_old_pods.first()) else {
         return Ok(None);
     };
     let held = if paused.is_some() {

@@ -58,13 +58,14 @@ impl Engine {
             && list_items(&process, "/api/v1/pods", &[("limit", "1")])
                 .await?
                 .is_some();
-        let scopes = match may_list_all {
-            true => vec![String::new()],
-            false => tenant
+        let scopes = if may_list_all {
+            vec![String::new()]
+        } else {
+            tenant
                 .namespaces
                 .iter()
                 .map(|namespace| format!("/namespaces/{namespace}"))
-                .collect(),
+                .collect()
         };
         let mut objects = QueueObjects::default();
         for scope in scopes {
@@ -139,11 +140,7 @@ pub(crate) async fn list_items(
 
 fn order_tasks(objects: &QueueObjects) -> Vec<QueuedTask> {
     let mut by_id = BTreeMap::new();
-    let is_active = |pod: &&Value| {
-        !matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed")
-            && !view::is_terminating(pod)
-    };
-    for pod in objects.pods.iter().filter(is_active) {
+    for pod in objects.pods.iter().filter(|pod| is_active(pod)) {
         let Some(task) = find_task(&mut by_id, pod) else {
             continue;
         };
@@ -189,6 +186,11 @@ fn order_tasks(objects: &QueueObjects) -> Vec<QueuedTask> {
     tasks
 }
 
+fn is_active(pod: &Value) -> bool {
+    !matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed")
+        && !view::is_terminating(pod)
+}
+
 fn find_task<'a>(
     by_id: &'a mut BTreeMap<TaskId, QueuedTask>,
     object: &Value,
@@ -225,11 +227,10 @@ fn add_waiting(task: &mut QueuedTask, object: &Value, pods: u32) {
 
 fn add_queued(task: &mut QueuedTask, object: &Value, pods: u32, workloads: &[Value]) {
     add_waiting(task, object, pods);
-    let is_own = |owner: &Value| owner["uid"] == object["metadata"]["uid"];
     let workload = workloads.iter().find(|workload| {
         view::list(workload, "/metadata/ownerReferences")
             .iter()
-            .any(is_own)
+            .any(|owner| owner["uid"] == object["metadata"]["uid"])
     });
     let message = workload
         .and_then(|workload| view::condition(workload, "QuotaReserved"))

@@ -169,9 +169,11 @@ pub(crate) fn find_job_record<'a>(
     desired: &DesiredObject,
     task_namespaces: &'a BTreeMap<String, TaskNamespace>,
 ) -> Option<&'a JobRecord> {
-    let task_namespace = task_namespaces
-        .get(&desired.object.namespace)
-        .filter(|_| desired.is_job())?;
+    if !desired.is_job() {
+        return None;
+    }
+
+    let task_namespace = task_namespaces.get(&desired.object.namespace)?;
     task_namespace
         .records
         .job(&desired.object.name, &desired.spec_hash())
@@ -253,10 +255,9 @@ impl ApplyRecords {
 
     /// Replaces the record of a Job.
     pub(crate) fn put_job(&mut self, key: String, mut job: JobRecord) {
-        let has_succeeded = |known: &JobRecord| {
+        job.has_succeeded_before = self.jobs.get(&key).is_some_and(|known| {
             known.has_succeeded_before || (known.uid != job.uid && known.has_ever_succeeded())
-        };
-        job.has_succeeded_before = self.jobs.get(&key).is_some_and(has_succeeded);
+        });
         if job.complete.is_some() {
             job.version = 0;
         }

@@ -232,16 +232,6 @@ pub(crate) async fn find_missing_references(
         .map(|desired| (&desired.object, &desired.manifest))
         .collect();
     let credentials = credentials_secret_name(cluster.task.key.id);
-    let is_met = |need: &Need| {
-        let has_keys = |setting: &&Value| {
-            need.keys
-                .iter()
-                .all(|key| has_key(setting, key) && !is_never_updated(setting))
-        };
-        need.may_be_missing
-            || need.target.name == credentials
-            || wanted.get(&need.target).is_some_and(has_keys)
-    };
     let mut doubts: Vec<_> = all
         .iter()
         .flat_map(|user| {
@@ -250,12 +240,21 @@ pub(crate) async fn find_missing_references(
                 .map(move |need| (user, need))
         })
         .collect();
-    doubts.retain(|(_, need)| !is_met(need));
+    doubts.retain(|(_, need)| {
+        let is_met = need.may_be_missing
+            || need.target.name == credentials
+            || wanted.get(&need.target).is_some_and(|setting| {
+                need.keys
+                    .iter()
+                    .all(|key| has_key(setting, key) && !is_never_updated(setting))
+            });
+        !is_met
+    });
     let targets: BTreeSet<_> = doubts.iter().map(|(_, need)| &need.target).collect();
     let reads = targets.into_iter().map(async |target| {
         let live = read_target(cluster, target)
             .await?
-            .map(|live| live.filter(|_| !pruned.contains(target)));
+            .map(|live| if pruned.contains(target) { None } else { live });
         Ok::<_, StepError>((target, live))
     });
     let found: BTreeMap<_, _> = try_join_all(reads).await?.into_iter().collect();
@@ -302,23 +301,15 @@ fn describe_gap(
     manager: &str,
 ) -> Option<String> {
     let target = &need.target;
-    let will_have = |key: &str| match (manifest, live) {
-        (Some(manifest), Some(live)) if !is_never_updated(manifest) => {
-            has_key(manifest, key)
-                || VALUE_MAPS
-                    .iter()
-                    .any(|map| is_foreign_key(live, map, key, manager))
-        }
-        _ => live
-            .or(manifest)
-            .is_some_and(|setting| has_key(setting, key)),
-    };
     if manifest.or(live).is_none() {
         return Some(format!(
             "names {target}, which is neither in the files nor in the namespace"
         ));
     }
-    let key = need.keys.iter().find(|key| !will_have(key))?;
+    let key = need
+        .keys
+        .iter()
+        .find(|key| !will_have_key(key, manifest, live, manager))?;
     let is_ignored = manifest.is_some_and(|manifest| has_key(manifest, key));
     let cause = if is_ignored {
         ", because it is marked as never updated; apply once without the mark"
@@ -328,6 +319,20 @@ fn describe_gap(
     Some(format!(
         "reads the key `{key}`, which {target} does not have{cause}"
     ))
+}
+
+fn will_have_key(key: &str, manifest: Option<&Value>, live: Option<&Value>, manager: &str) -> bool {
+    match (manifest, live) {
+        (Some(manifest), Some(live)) if !is_never_updated(manifest) => {
+            has_key(manifest, key)
+                || VALUE_MAPS
+                    .iter()
+                    .any(|map| is_foreign_key(live, map, key, manager))
+        }
+        _ => live
+            .or(manifest)
+            .is_some_and(|setting| has_key(setting, key)),
+    }
 }
 
 /// Returns an error for each key that the revision would take out of a setting, and that an object outside the task reads.

@@ -52,9 +52,10 @@ pub(crate) fn needs_autoscaler(
     live: Option<&Value>,
     manager: &str,
 ) -> bool {
-    let Some(live) =
-        live.filter(|_| desired.is_scalable() && desired.autoscaler != Autoscaler::SameRevision)
-    else {
+    if !desired.is_scalable() || desired.autoscaler == Autoscaler::SameRevision {
+        return false;
+    }
+    let Some(live) = live else {
         return false;
     };
     if !view::annotation(live, SCALED_BY).is_empty() {
@@ -71,7 +72,10 @@ pub(crate) fn needs_autoscaler(
 
 /// Decides from the managers of the live object and from its autoscaler.
 pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, manager: &str) -> Replicas {
-    let Some(live) = live.filter(|_| desired.is_scalable()) else {
+    if !desired.is_scalable() {
+        return Replicas::FromManifest;
+    }
+    let Some(live) = live else {
         return Replicas::FromManifest;
     };
     if !view::annotation(live, SCALED_BY).is_empty() {

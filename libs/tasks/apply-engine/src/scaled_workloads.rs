@@ -66,17 +66,16 @@ pub fn drops_autoscaler(current: &Rendered, earlier: &[Rendered]) -> bool {
     for scaled in list_scaled_workloads(current) {
         dropped.remove(&scaled);
     }
-    let is_dropped = |manifest: &Value| {
-        let text = |pointer| view::text(manifest, pointer).to_owned();
+    if dropped.is_empty() {
+        return false;
+    }
+
+    current.objects.iter().any(|object| {
+        let text = |pointer| view::text(&object.manifest, pointer).to_owned();
         dropped.contains(&(
             text("/metadata/namespace"),
             text("/kind"),
             text("/metadata/name"),
         ))
-    };
-    !dropped.is_empty()
-        && current
-            .objects
-            .iter()
-            .any(|object| is_dropped(&object.manifest))
+    })
 }

@@ -29,22 +29,28 @@ pub(crate) fn encode_string_data(manifest: &mut Value) {
 /// revisions.
 pub(crate) fn unowned_keys(applied: &Value) -> Vec<String> {
     let managers = view::list(applied, "/metadata/managedFields");
-    let owned = |key: &str| {
-        let field = format!("f:{key}");
-        managers.iter().any(|m| {
-            ["f:data", "f:stringData"]
-                .iter()
-                .any(|map| m["fieldsV1"][*map].get(&field).is_some())
-        })
-    };
     // Without managers, the origin of the keys is unknown.
+    if managers.is_empty() {
+        return vec![];
+    }
+
     let keys = applied["data"]
         .as_object()
-        .filter(|_| !managers.is_empty())
         .into_iter()
         .flatten()
         .map(|(key, _)| key);
-    keys.filter(|key| !owned(key)).cloned().collect()
+    keys.filter(|key| !is_owned(key, managers))
+        .cloned()
+        .collect()
+}
+
+fn is_owned(key: &str, managers: &[Value]) -> bool {
+    let field = format!("f:{key}");
+    managers.iter().any(|m| {
+        ["f:data", "f:stringData"]
+            .iter()
+            .any(|map| m["fieldsV1"][*map].get(&field).is_some())
+    })
 }
 
 /// Returns the keys that this manager applied as `stringData` in the past, as fields of `data`. The manager may take

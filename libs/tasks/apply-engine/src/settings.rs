@@ -46,14 +46,18 @@ impl ChangeNumbers {
 
     /// Returns the number of the last change that a pod sees.
     fn find_last(&self, reference: &SettingReference) -> u64 {
-        let of_key = |key: &String| {
-            self.by_key
-                .get(key)
-                .or(self.by_key.get(OTHER_KEYS))
-                .copied()
-                .unwrap_or(self.last)
-        };
-        reference.keys.iter().map(of_key).max().unwrap_or(self.last)
+        reference
+            .keys
+            .iter()
+            .map(|key| {
+                self.by_key
+                    .get(key)
+                    .or(self.by_key.get(OTHER_KEYS))
+                    .copied()
+                    .unwrap_or(self.last)
+            })
+            .max()
+            .unwrap_or(self.last)
     }
 
     fn add_change(&mut self, number: u64, keys: BTreeSet<String>) {
@@ -139,9 +143,11 @@ pub(crate) fn number_workloads(pairs: &mut [ObjectPair], numbers: &SettingNumber
         .iter_mut()
         .filter(|(desired, _)| desired.kind.id.has_rollouts())
     {
-        let last = find_last_change(desired, numbers)
-            .filter(|_| allows_restart(desired))
-            .map_or(0, |(last, _)| last);
+        let last = if allows_restart(desired) {
+            find_last_change(desired, numbers).map_or(0, |(last, _)| last)
+        } else {
+            0
+        };
         let running = ChangeNumbers::read(desired, live.as_ref()).last;
         desired.changes.last = running.max(last);
         desired.is_outdated = live.is_some() && last > running;
@@ -176,20 +182,17 @@ pub(crate) fn mark_waiting_readers(pairs: &mut [ObjectPair], manager: &str) {
         .filter(|(desired, _)| !waiting.is_empty() && desired.kind.id.has_rollouts())
     {
         let own = desired.dependencies();
-        let will_change = |read: SettingReference| {
-            waiting.iter().any(|(setting, keys)| {
-                setting.object == read.setting
-                    && (read.keys.is_empty() || read.keys.iter().any(|key| keys.contains(key)))
-                    && setting
-                        .dependencies()
-                        .iter()
-                        .all(|awaited| own.contains(awaited))
-            })
-        };
         let will_restart = allows_restart(desired)
-            && list_references(&desired.manifest)
-                .into_iter()
-                .any(will_change);
+            && list_references(&desired.manifest).into_iter().any(|read| {
+                waiting.iter().any(|(setting, keys)| {
+                    setting.object == read.setting
+                        && (read.keys.is_empty() || read.keys.iter().any(|key| keys.contains(key)))
+                        && setting
+                            .dependencies()
+                            .iter()
+                            .all(|awaited| own.contains(awaited))
+                })
+            });
         desired.is_outdated |= live.is_some() && will_restart;
     }
 }
@@ -244,39 +247,45 @@ fn list_changed_keys(desired: &DesiredObject, live: &Value, manager: &str) -> BT
             .into_iter()
             .filter_map(|object| object[map].as_object())
             .flatten();
-        let is_changed = |key: &&String| match desired.read_value(&desired.manifest, map, key) {
-            // If the revision adopts a value that somebody has edited, the pods still have the one before.
-            wanted @ Some(_) => {
-                wanted != desired.read_value(live, map, key)
-                    || (is_own && is_foreign_key(live, map, key, manager))
+        for (key, _) in keys {
+            let is_changed = match desired.read_value(&desired.manifest, map, key) {
+                // If the revision adopts a value that somebody has edited, the pods still have the one before.
+                wanted @ Some(_) => {
+                    wanted != desired.read_value(live, map, key)
+                        || (is_own && is_foreign_key(live, map, key, manager))
+                }
+                None => {
+                    !is_foreign_key(live, map, key, manager)
+                        || desired
+                            .earlier
+                            .iter()
+                            .any(|old| old[map].get(key).is_some())
+                }
+            };
+            if is_changed {
+                changed.insert(key.clone());
             }
-            None => {
-                !is_foreign_key(live, map, key, manager)
-                    || desired
-                        .earlier
-                        .iter()
-                        .any(|old| old[map].get(key).is_some())
-            }
-        };
-        changed.extend(keys.map(|(key, _)| key).filter(is_changed).cloned());
+        }
     }
     changed
 }
 
 /// Returns true if a Secret has values of another revision, which the hash of its spec does not show.
 pub(crate) fn has_other_own_values(desired: &DesiredObject, live: &Value, manager: &str) -> bool {
-    let differs = |key: &String| {
-        let current = desired.read_value(live, "data", key);
-        current.is_some()
-            && current != desired.read_value(&desired.manifest, "data", key)
-            && !is_foreign_key(live, "data", key, manager)
-    };
     // After the command's own write, another value can only come from an admission webhook.
     let is_unwritten =
         allows_restart(desired) && ChangeNumbers::read(desired, Some(live)).last < desired.stamp;
     is_unwritten
         && !desired.lacks_secrets()
-        && desired.manifest["data"]
-            .as_object()
-            .is_some_and(|data| data.keys().any(differs))
+        && desired.manifest["data"].as_object().is_some_and(|data| {
+            data.keys()
+                .any(|key| has_other_own_value(desired, live, key, manager))
+        })
+}
+
+fn has_other_own_value(desired: &DesiredObject, live: &Value, key: &str, manager: &str) -> bool {
+    let current = desired.read_value(live, "data", key);
+    current.is_some()
+        && current != desired.read_value(&desired.manifest, "data", key)
+        && !is_foreign_key(live, "data", key, manager)
 }

@@ -41,14 +41,13 @@ impl Succession {
                 .map(|desired| (desired.object, desired.manifest))
         };
         let now: BTreeMap<_, _> = index(current).collect();
-        let is_changed = |(object, old): &(ObjectRef, Value)| {
-            now.get(object)
-                .is_some_and(|new| new != old && !is_never_updated(new))
-        };
         let manifests = live
             .into_iter()
             .flat_map(index)
-            .filter(is_changed)
+            .filter(|(object, old)| {
+                now.get(object)
+                    .is_some_and(|new| new != old && !is_never_updated(new))
+            })
             .collect();
         Self {
             emptied_settings: if options.prunes() {
@@ -79,13 +78,12 @@ impl Succession {
 
     /// Takes the emptied settings out of `pairs`.
     pub(crate) fn take_emptied(&self, pairs: &mut Vec<ObjectPair>) -> Vec<ObjectPair> {
-        let is_emptied = |object: &ObjectRef| {
-            self.emptied_settings
-                .iter()
-                .any(|emptied| emptied.object == *object)
-        };
         pairs
-            .extract_if(.., |(desired, _)| is_emptied(&desired.object))
+            .extract_if(.., |(desired, _)| {
+                self.emptied_settings
+                    .iter()
+                    .any(|emptied| emptied.object == desired.object)
+            })
             .collect()
     }
 }

@@ -74,11 +74,12 @@ impl Engine {
     /// Measures the pods of a namespace that [`Engine::watch`] does not see, because the operators of extra kinds need
     /// not pass Marea's labels on. Never ends if pods are measured.
     pub async fn watch_other_pods(&self, namespace: String, changed: Sender<TaskKey>) {
+        if self.pod_times.is_none() {
+            return;
+        }
+
         let namespaces = [namespace];
-        let selectors = OTHER_OBJECTS
-            .into_iter()
-            .filter(|_| self.pod_times.is_some());
-        join_all(selectors.map(|selector| {
+        join_all(OTHER_OBJECTS.into_iter().map(|selector| {
             self.watch_kind(
                 Kind::Pod.definition(),
                 selector,
@@ -119,11 +120,11 @@ impl Engine {
                 SendDeadline::unlimited(),
                 Duration::ZERO,
             ));
-            let pods = self
-                .pod_times
-                .as_ref()
-                .filter(|_| kind.id == Kind::Pod && run_as.is_none())
-                .map(PodTimes::add_watch);
+            let pods = if kind.id == Kind::Pod && run_as.is_none() {
+                self.pod_times.as_ref().map(PodTimes::add_watch)
+            } else {
+                None
+            };
             let watch = HealthWatch {
                 api: self.api.clone(),
                 run_as: run_as.map(str::to_owned),

@@ -17,7 +17,9 @@ impl Identity {
     /// rights of the process, so such names are invalid.
     pub(super) fn from_account(user: &str) -> Self {
         let plain = !user.is_empty() && user.bytes().all(|b| b.is_ascii_graphic());
-        let value = user.parse().ok().filter(|_| plain);
-        value.map_or_else(|| Self::Invalid(user.to_owned()), Self::Account)
+        match user.parse() {
+            Ok(value) if plain => Self::Account(value),
+            _ => Self::Invalid(user.to_owned()),
+        }
     }
 }

@@ -45,16 +45,18 @@ const DECODE_ERRORS: [&str; 2] = ["failed to create typed patch object", "illega
 impl Refusal {
     /// Reads a `Status`. Any other body becomes the message.
     pub(crate) fn from_status(code: u16, body: &Value) -> Self {
-        let cause = |c: &Value| RefusalCause {
-            reason: text(c, "/reason").to_owned(),
-            field: text(c, "/field").to_owned(),
-            message: text(c, "/message").to_owned(),
-        };
         Self {
             code,
             reason: text(body, "/reason").to_owned(),
             message: body.as_str().unwrap_or(text(body, "/message")).to_owned(),
-            causes: list(body, "/details/causes").iter().map(cause).collect(),
+            causes: list(body, "/details/causes")
+                .iter()
+                .map(|c| RefusalCause {
+                    reason: text(c, "/reason").to_owned(),
+                    field: text(c, "/field").to_owned(),
+                    message: text(c, "/message").to_owned(),
+                })
+                .collect(),
             kind: text(body, "/details/kind").to_owned(),
             retry_after_seconds: int(body, "/details/retryAfterSeconds"),
         }
@@ -129,12 +131,11 @@ impl Refusal {
     /// Returns true if the apply may be forced: every conflict is with a manager of this task, or about a field in
     /// `takeovers`.
     pub(crate) fn may_be_forced(&self, manager: &str, takeovers: &[String]) -> bool {
-        let is_ours =
-            |other: &str| other == manager || other.strip_prefix(manager) == Some("-state");
         self.is_conflict()
-            && self
-                .conflicts()
-                .all(|(other, field)| is_ours(other) || takeovers.iter().any(|f| f == field))
+            && self.conflicts().all(|(other, field)| {
+                let is_ours = other == manager || other.strip_prefix(manager) == Some("-state");
+                is_ours || takeovers.iter().any(|f| f == field)
+            })
     }
 
     pub(crate) fn lacks_namespace(&self) -> bool {

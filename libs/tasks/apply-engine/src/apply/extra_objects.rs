@@ -40,12 +40,14 @@ impl ExtraObjectCheck {
             return Err(StepError::Failed(problems));
         }
 
-        let may_wait_for_webhook =
-            |desired: &DesiredObject| rendered.cluster_wide && !desired.dependencies().is_empty();
         let checks = pairs
             .iter()
             .filter(|(desired, _)| desired.kind.is_extra && !desired.kind.contains_objects())
-            .filter(|(desired, _)| !desired.has_new_definition && !may_wait_for_webhook(desired))
+            .filter(|(desired, _)| {
+                let may_wait_for_webhook =
+                    rendered.cluster_wide && !desired.dependencies().is_empty();
+                !desired.has_new_definition && !may_wait_for_webhook
+            })
             .map(async |(desired, live)| {
                 let out = self.writer.prepare_outgoing(
                     desired,

@@ -57,9 +57,12 @@ pub(crate) fn reduce_other_managers(
     manager: &str,
     take_over: bool,
 ) -> Option<Vec<Value>> {
-    let is_dismissed = |entry: &Value| match take_over {
-        true => entry["manager"] != manager && view::text(entry, "/subresource").is_empty(),
-        false => is_manual(entry),
+    let is_dismissed = |entry: &Value| {
+        if take_over {
+            entry["manager"] != manager && view::text(entry, "/subresource").is_empty()
+        } else {
+            is_manual(entry)
+        }
     };
     let entries = view::list(live, "/metadata/managedFields");
     if !entries.iter().any(is_dismissed) {
@@ -73,7 +76,7 @@ pub(crate) fn reduce_other_managers(
         }
         let keeps_items = is_manual(entry);
         // Helm and kubectl also own the defaults in the spec, which would keep removed containers and ports alive.
-        if let Some(theirs) = entry["fieldsV1"].as_object_mut().filter(|_| take_over) {
+        if take_over && let Some(theirs) = entry["fieldsV1"].as_object_mut() {
             theirs.retain(|name, spec| {
                 name != "f:spec" || (keeps_items && keep_other_items(spec, &own["f:spec"]))
             });

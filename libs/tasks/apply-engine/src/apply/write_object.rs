@@ -91,15 +91,17 @@ impl ObjectWriter {
         let mut updated = None;
         for attempt in 0.. {
             let desired = updated.as_ref().unwrap_or(desired);
-            let job_before = live
-                .as_ref()
-                .filter(|_| desired.is_job())
-                .map(JobRecord::from_live);
+            let job_before = if desired.is_job() {
+                live.as_ref().map(JobRecord::from_live)
+            } else {
+                None
+            };
             // Kept to name the changed field if the write is refused.
-            let stateful_set = live
-                .as_ref()
-                .filter(|_| desired.kind.id == Kind::StatefulSet)
-                .cloned();
+            let stateful_set = if desired.kind.id == Kind::StatefulSet {
+                live.clone()
+            } else {
+                None
+            };
             let before = if has_ignored_fields(&desired.manifest) && !desired.is_job() {
                 live.clone()
             } else {
@@ -226,10 +228,9 @@ impl ObjectWriter {
             &replicas,
             Some(&owner_reference(&task_namespace.parent)),
         );
-        if let Some(queue) = self
-            .queue
-            .as_ref()
-            .filter(|_| live.is_none() && fair_share::is_coordinator(desired))
+        if let Some(queue) = &self.queue
+            && live.is_none()
+            && fair_share::is_coordinator(desired)
             && let Some(name) =
                 find_coordinator_queue(&self.cluster.api, queue, &desired.object.namespace).await?
         {
@@ -375,16 +376,14 @@ impl ObjectWriter {
         if response.repeated {
             tracing::debug!(object = %desired.object, "applied after an attempt without a response");
         }
-        let cluster_warnings = response
-            .warnings
-            .iter()
-            .filter(|_| !desired.has_secret_values());
-        warnings.extend(cluster_warnings.map(|text| {
-            desired.locate_problem(Problem::warning(
-                "cluster_warning",
-                crate::problems::shorten(text),
-            ))
-        }));
+        if !desired.has_secret_values() {
+            warnings.extend(response.warnings.iter().map(|text| {
+                desired.locate_problem(Problem::warning(
+                    "cluster_warning",
+                    crate::problems::shorten(text),
+                ))
+            }));
+        }
         let dismissal =
             dismiss_other_managers(&self.cluster, desired, response.body, self.rules.take_over);
         let mut live = dismissal.await.map_err(|e| object_error(desired, e))?;
@@ -460,11 +459,10 @@ fn should_reread(desired: &DesiredObject, refusal: &crate::Refusal, attempt: u32
     if desired.has_new_definition && (refusal.code == 404 || attempt < DEFINITION_ATTEMPTS) {
         return true;
     }
-    let scaled = || {
-        refusal.is_conflict()
-            && refusal
-                .conflicts()
-                .all(|(_, field)| field == ".spec.replicas")
-    };
-    refusal.is_race() || (desired.is_scalable() && scaled())
+    let was_scaled = desired.is_scalable()
+        && refusal.is_conflict()
+        && refusal
+            .conflicts()
+            .all(|(_, field)| field == ".spec.replicas");
+    refusal.is_race() || was_scaled
 }

@@ -93,20 +93,12 @@ impl TierWriter {
             for (desired, written) in &writes.completed[earlier..] {
                 let job = find_job_record(desired, task_namespaces);
                 let live = written.live.as_ref();
-                let name = desired.object.to_string();
-                let is_awaited = || {
-                    held.iter().any(|(other, _)| {
-                        ready
-                            .find_unready(other)
-                            .iter()
-                            .any(|awaited| awaited.ends_with(&name))
-                    })
-                };
                 // The end of a deleted Job is looked up after the writes.
                 let is_known = live.is_some() || job.is_none_or(|job| !job.lacks_end());
                 if is_known
                     && assess_object(desired, live, job, &[]).phase == Phase::Current
-                    && (!is_awaited() || Box::pin(self.pods.has_stayed_up(desired, live)).await?)
+                    && (!is_awaited(desired, &held, &ready)
+                        || Box::pin(self.pods.has_stayed_up(desired, live)).await?)
                 {
                     ready.mark_ready(&desired.object);
                 }
@@ -150,4 +142,15 @@ impl TierWriter {
         }
         Ok(())
     }
+}
+
+/// Whether one of the `held` objects waits for `desired`.
+fn is_awaited(desired: &DesiredObject, held: &[ObjectPair], ready: &ReadyObjects) -> bool {
+    let name = desired.object.to_string();
+    held.iter().any(|(other, _)| {
+        ready
+            .find_unready(other)
+            .iter()
+            .any(|awaited| awaited.ends_with(&name))
+    })
 }

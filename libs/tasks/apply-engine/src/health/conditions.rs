@@ -113,7 +113,9 @@ fn assess_unfinished(live: &Value, now: Timestamp) -> Assessment {
     }
 
     let ready = READY.iter().find_map(|name| condition(live, name));
-    if let Some(ready) = ready.filter(|_| wait != "complete") {
+    if wait != "complete"
+        && let Some(ready) = ready
+    {
         return assess_readiness(ready, live);
     }
     let has_end = COMPLETE.iter().any(|name| condition(live, name).is_some());
@@ -139,9 +141,10 @@ fn assess_readiness(ready: &Value, live: &Value) -> Assessment {
 /// Returns the failure that an object reports. `Succeeded` is false only after the end, for example in Tekton. Argo
 /// reports a failed Workflow as `Completed` and gives the result in the phase.
 fn find_failure(live: &Value) -> Option<Assessment> {
-    let unsuccessful =
-        || condition(live, "Succeeded").filter(|c| c["status"] == "False" && !lags_behind(c, live));
-    if let Some(failed) = find_true(live, &FAILED).or_else(unsuccessful) {
+    let failed = find_true(live, &FAILED).or_else(|| {
+        condition(live, "Succeeded").filter(|c| c["status"] == "False" && !lags_behind(c, live))
+    });
+    if let Some(failed) = failed {
         let message = format!(
             "failed: {}",
             crate::problems::shorten(text(failed, "/message"))

@@ -115,7 +115,11 @@ impl<'a> Container<'a> {
         let waiting = text(self.status, "/state/waiting/reason");
         let message = text(self.status, "/state/waiting/message");
         let Some(failure) = PodFailure::classify(waiting, message) else {
-            return self.describe_failure().filter(|_| !self.is_ready());
+            return if self.is_ready() {
+                None
+            } else {
+                self.describe_failure()
+            };
         };
         let severity = Severity::Waiting(failure);
         Some(match failure {
@@ -209,10 +213,12 @@ impl<'a> Container<'a> {
             .iter()
             .map(|mount| text(mount, "/mountPath"));
         // Without a leading slash, the program is searched in the working folder or in `PATH`.
-        let may_be_mounted = match program.starts_with('/') {
-            _ if with_variable.is_some() => mounts.next().is_some(),
-            true => mounts.any(|folder| std::path::Path::new(program).starts_with(folder)),
-            false => mounts.any(|folder| program.contains('/') || folder.ends_with("bin")),
+        let may_be_mounted = if with_variable.is_some() {
+            mounts.next().is_some()
+        } else if program.starts_with('/') {
+            mounts.any(|folder| std::path::Path::new(program).starts_with(folder))
+        } else {
+            mounts.any(|folder| program.contains('/') || folder.ends_with("bin"))
         };
         let place = if may_be_mounted {
             "the image or its volumes"

@@ -61,15 +61,18 @@ const KILL_REPORT_SECONDS: i64 = 20;
 
 /// Returns true if events may say more about a pod than its status.
 pub(crate) fn needs_events(pod: &Value) -> bool {
-    let is_new = |c: Container<'_>| {
-        c.started()
-            .is_some_and(|at| Timestamp::now().duration_since(at) < LIVENESS_TIME)
-    };
-    let may_be_killed = |c: Container<'_>| {
-        (c.has_probe(LIVENESS.field) || c.has_probe(STARTUP.field))
-            && (c.last_failure().is_some() || is_new(c))
-    };
-    awaits_events(pod) || list_containers(pod).any(may_be_killed)
+    awaits_events(pod) || list_containers(pod).any(may_be_killed_by_probe)
+}
+
+fn may_be_killed_by_probe(container: Container<'_>) -> bool {
+    if !container.has_probe(LIVENESS.field) && !container.has_probe(STARTUP.field) {
+        return false;
+    }
+
+    let is_new = container
+        .started()
+        .is_some_and(|at| Timestamp::now().duration_since(at) < LIVENESS_TIME);
+    container.last_failure().is_some() || is_new
 }
 
 /// Returns true if a pod waits for its node or for a probe.
@@ -90,14 +93,13 @@ pub(super) fn find_next_read(pod: &Value, now: Timestamp) -> Option<Timestamp> {
 }
 
 fn is_unprepared(pod: &Value) -> bool {
-    let is_created = |c: Container<'_>| {
-        !matches!(
-            text(c.status, "/state/waiting/reason"),
-            "ContainerCreating" | "PodInitializing"
-        )
-    };
     list_containers(pod).next().is_some()
-        && !list_containers(pod).any(is_created)
+        && !list_containers(pod).any(|c| {
+            !matches!(
+                text(c.status, "/state/waiting/reason"),
+                "ContainerCreating" | "PodInitializing"
+            )
+        })
         && !is_true(condition(pod, "PodReadyToStartContainers"))
 }
 
@@ -123,30 +125,7 @@ pub(crate) fn find_problem(pod: &Value, data: &PodData<'_>) -> Option<PodProblem
 
 /// Adds the probe for which the kubelet has killed a container to the problem that the container has ended.
 pub(super) fn add_fatal_probe(problem: PodProblem, pod: &Value, data: &PodData<'_>) -> PodProblem {
-    let describe = || {
-        let container = list_containers(pod)
-            .find(|c| problem.ended.as_ref().is_some_and(|e| e.name == c.name()))?;
-        let end = container
-            .last_failure()
-            .filter(|_| problem.reason != OUT_OF_MEMORY)?;
-        // After a few restarts, the kubelet drops most events. So an earlier one counts for a container that was stopped.
-        let was_stopped = matches!(int(end, "/exitCode"), 0 | 137 | 143);
-        let failures = [LIVENESS, STARTUP]
-            .into_iter()
-            .filter_map(|p| Some((p, find_failure(container, p, data)?)));
-        let (probe, event) = failures.max_by_key(|(_, event)| event_time(event))?;
-        let is_cause = match probe.field == STARTUP.field {
-            // It also fails during a normal start.
-            true => {
-                was_stopped
-                    && int(event, "/count")
-                        >= int(&container.spec[probe.field], "/failureThreshold")
-            }
-            false => was_stopped || event_time(event) >= time(end, "/startedAt"),
-        };
-        is_cause.then(|| describe_probe(container, probe, event))
-    };
-    match describe() {
+    match describe_fatal_probe(&problem, pod, data) {
         Some(why) => PodProblem {
             reason: PROBE_FAILED.to_owned(),
             message: format!("{}; {why}", problem.message),
@@ -154,6 +133,29 @@ pub(super) fn add_fatal_probe(problem: PodProblem, pod: &Value, data: &PodData<'
         },
         None => problem,
     }
+}
+
+fn describe_fatal_probe(problem: &PodProblem, pod: &Value, data: &PodData<'_>) -> Option<String> {
+    let container = list_containers(pod)
+        .find(|c| problem.ended.as_ref().is_some_and(|e| e.name == c.name()))?;
+    let end = container.last_failure()?;
+    if problem.reason == OUT_OF_MEMORY {
+        return None;
+    }
+    // After a few restarts, the kubelet drops most events. So an earlier one counts for a container that was stopped.
+    let was_stopped = matches!(int(end, "/exitCode"), 0 | 137 | 143);
+    let failures = [LIVENESS, STARTUP]
+        .into_iter()
+        .filter_map(|p| Some((p, find_failure(container, p, data)?)));
+    let (probe, event) = failures.max_by_key(|(_, event)| event_time(event))?;
+    let is_cause = if probe.field == STARTUP.field {
+        // It also fails during a normal start.
+        was_stopped
+            && int(event, "/count") >= int(&container.spec[probe.field], "/failureThreshold")
+    } else {
+        was_stopped || event_time(event) >= time(end, "/startedAt")
+    };
+    is_cause.then(|| describe_probe(container, probe, event))
 }
 
 /// Returns the failure of the liveness probe in the current run, and the time by which the kubelet has reported the next
@@ -166,12 +168,13 @@ pub(super) fn find_failing_liveness(
     let failed = event_time(event).filter(|failed| Some(*failed) >= container.started())?;
     let probe = &container.spec[LIVENESS.field];
     let may_be_killed = int(event, "/count") >= int(probe, "/failureThreshold");
-    let (grace, report) = match may_be_killed {
-        true => (
+    let (grace, report) = if may_be_killed {
+        (
             int(container.pod, "/spec/terminationGracePeriodSeconds"),
             KILL_REPORT_SECONDS,
-        ),
-        false => (0, EVENT_REPORT_SECONDS),
+        )
+    } else {
+        (0, EVENT_REPORT_SECONDS)
     };
     let seconds = [
         int(probe, "/periodSeconds"),
@@ -198,12 +201,11 @@ fn find_failing_probe(container: Container<'_>, data: &PodData<'_>) -> Option<Po
     };
     let message = describe_probe(container, probe, find_failure(container, probe, data)?);
     // A startup probe has its own limit, at which the container is killed.
-    Some(
-        match is_before_startup || data.now.duration_since(container.started()?) < START_TIME {
-            true => container.create_problem(Severity::Starting, STARTING, &message),
-            false => container.create_problem(Severity::ProbeFails, PROBE_FAILED, &message),
-        },
-    )
+    if is_before_startup || data.now.duration_since(container.started()?) < START_TIME {
+        Some(container.create_problem(Severity::Starting, STARTING, &message))
+    } else {
+        Some(container.create_problem(Severity::ProbeFails, PROBE_FAILED, &message))
+    }
 }
 
 /// Returns the newest event about a failure of a probe.
@@ -241,21 +243,25 @@ fn describe_probe(container: Container<'_>, probe: Probe, event: &Value) -> Stri
         .split_once("statuscode: ")
         .and_then(|(_, rest)| rest.get(..3)?.parse::<u16>().ok());
     let has = |texts: &[&str]| texts.iter().any(|text| message.contains(text));
-    let how = match status.filter(|_| port.is_some()) {
-        Some(status) => format!("gets HTTP status {status}"),
-        None if port.is_some() && has(&["connection refused"]) => "is refused".to_owned(),
-        None if has(&["deadline exceeded", "i/o timeout", "timed out after"]) => {
+    let how = match status {
+        Some(status) if port.is_some() => format!("gets HTTP status {status}"),
+        _ if port.is_some() && has(&["connection refused"]) => "is refused".to_owned(),
+        _ if has(&["deadline exceeded", "i/o timeout", "timed out after"]) => {
             "times out".to_owned()
         }
-        None => "fails".to_owned(),
+        _ => "fails".to_owned(),
     };
     format!("the {} {target} {how}", probe.name.to_lowercase())
 }
 
 fn find_failed_preparation(pod: &Value, data: &PodData<'_>) -> Option<PodProblem> {
+    if !is_unprepared(pod) {
+        return None;
+    }
+
     let failures = list_events(pod, data)
         .filter(|event| PREPARATION_FAILURES.contains(&text(event, "/reason")));
-    let described = failures.filter(|_| is_unprepared(pod)).filter_map(|event| {
+    let described = failures.filter_map(|event| {
         let message = text(event, "/message");
         let missing = describe_missing_object(message);
         // A single failure is common on a busy node.

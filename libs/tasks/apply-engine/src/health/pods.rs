@@ -29,27 +29,29 @@ pub(crate) fn belongs_to(pod: &Value, workload: &Value) -> bool {
         return false;
     }
     let name = text(workload, "/metadata/name");
-    let generated = |parent: &str| {
-        parent
-            .strip_prefix(name)
-            .and_then(|r| r.strip_prefix('-'))
-            .is_some_and(|r| !r.contains('-'))
-    };
     match rules::KindRules::of(kind(workload)).pod_owner {
-        Some(between) => text(owner, "/kind") == between && generated(text(owner, "/name")),
+        Some(between) => {
+            text(owner, "/kind") == between && is_generated_from(text(owner, "/name"), name)
+        }
         None => owner["uid"] == workload["metadata"]["uid"],
     }
 }
 
+fn is_generated_from(parent: &str, name: &str) -> bool {
+    parent
+        .strip_prefix(name)
+        .and_then(|r| r.strip_prefix('-'))
+        .is_some_and(|r| !r.contains('-'))
+}
+
 /// Returns the worst problem that a pod reports in its status.
 pub(crate) fn find_pod_problem(pod: &Value) -> Option<PodProblem> {
-    let of_containers = || {
-        list_containers(pod)
-            .filter_map(|c| c.find_problem())
-            .max_by_key(|problem| problem.severity)
-    };
     let problem = describe_removal(pod)
-        .or_else(of_containers)
+        .or_else(|| {
+            list_containers(pod)
+                .filter_map(|c| c.find_problem())
+                .max_by_key(|problem| problem.severity)
+        })
         .or_else(|| scheduling_problem(pod))?;
     // The containers of a deleted pod are meant to end.
     (problem.severity != Severity::Ended || !is_terminating(pod) || find_shortage(pod).is_some())
@@ -75,7 +77,11 @@ pub(super) fn describe_removal(pod: &Value) -> Option<PodProblem> {
 /// Returns the time at which a pod was evicted because it exceeded its own limit for local storage. Its successors will
 /// probably do the same, unlike after an eviction because a node is short of something.
 pub(super) fn find_eviction_for_limit(pod: &Value) -> Option<Timestamp> {
-    last_change(pod).filter(|_| find_shortage(pod) == Some(Shortage::StorageLimit))
+    if find_shortage(pod) == Some(Shortage::StorageLimit) {
+        last_change(pod)
+    } else {
+        None
+    }
 }
 
 /// Returns why a pod was evicted, if it was.
@@ -92,9 +98,10 @@ fn scheduling_problem(pod: &Value) -> Option<PodProblem> {
         .iter()
         .map(|gate| text(gate, "/name"))
         .collect();
-    let message = match gates.is_empty() {
-        true => shorten(text(scheduled, "/message")),
-        false => shorten(&format!("held by the scheduling gate {}", gates.join(", "))),
+    let message = if gates.is_empty() {
+        shorten(text(scheduled, "/message"))
+    } else {
+        shorten(&format!("held by the scheduling gate {}", gates.join(", ")))
     };
     Some(PodProblem {
         is_queued: gates.contains(&QUEUE_GATE),

@@ -179,8 +179,8 @@ fn read_partition(stateful_set: &Value) -> i64 {
 fn deployment(live: &Value) -> Assessment {
     let assessment = rollout(live);
     let refused = condition(live, "ReplicaFailure").filter(|c| is_true(Some(c)));
-    match refused.filter(|_| assessment.phase != Phase::Current) {
-        Some(why) => {
+    match refused {
+        Some(why) if assessment.phase != Phase::Current => {
             let message = crate::problems::shorten(text(why, "/message"));
             Assessment::new(
                 assessment.phase,
@@ -188,7 +188,7 @@ fn deployment(live: &Value) -> Assessment {
                 format!("{}: {message}", assessment.message),
             )
         }
-        None => assessment,
+        _ => assessment,
     }
 }
 
@@ -261,12 +261,13 @@ fn stateful_set(live: &Value) -> Assessment {
     let wanted = desired_replicas(live);
     let old = count_old_pods(live);
     if !is_observed(live) || status("readyReplicas") < wanted || status("replicas") != wanted {
-        let message = match updates_on_delete(live) && old > 0 {
-            true => format!(
+        let message = if updates_on_delete(live) && old > 0 {
+            format!(
                 "{}, {old} old, which stay until you delete them (`OnDelete`)",
                 format_ready(live)
-            ),
-            false => format_ready(live),
+            )
+        } else {
+            format_ready(live)
         };
         return Assessment::progress("", message);
     }

@@ -130,7 +130,7 @@ fn doubt_container(container: Container<'_>, data: &PodData<'_>) -> Doubt {
         // An old crash says nothing about a pod whose status was only written again.
         _ => Doubt {
             until,
-            problem: crash.filter(|_| reported <= outlasted),
+            problem: if reported <= outlasted { crash } else { None },
             only_needs_time: true,
         },
     }
@@ -150,10 +150,11 @@ fn doubt_eviction(pod: &Value, running: &[&Value]) -> Option<Doubt> {
     let has_successor = running
         .iter()
         .any(|other| label(other, rules::TEMPLATE_LABEL) == label(pod, rules::TEMPLATE_LABEL));
-    let until = evicted
-        .checked_add(EVICTION_TIME)
-        .ok()
-        .filter(|_| has_successor)?;
+    if !has_successor {
+        return None;
+    }
+
+    let until = evicted.checked_add(EVICTION_TIME).ok()?;
     Some(Doubt {
         until,
         problem: pods::describe_removal(pod),

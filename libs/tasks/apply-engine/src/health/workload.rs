@@ -28,14 +28,14 @@ pub(super) fn find_workload_problem(
     data: &PodData<'_>,
 ) -> Option<PodProblem> {
     let is_replaced = kind(workload).has_rollouts();
-    let is_history = |pod: &Value| {
-        is_replaced
-            && has_ended(pod)
-            && last_change(pod).is_none_or(|at| data.now.duration_since(at) > ENDED_POD_TIME)
-    };
     let problems = pods
         .iter()
-        .filter(|pod| !is_history(pod))
+        .filter(|pod| {
+            let is_history = is_replaced
+                && has_ended(pod)
+                && last_change(pod).is_none_or(|at| data.now.duration_since(at) > ENDED_POD_TIME);
+            !is_history
+        })
         .filter_map(|pod| {
             let problem = pod_events::find_problem(pod, data)?;
             let is_current = runs_template(pod, workload);
@@ -87,21 +87,23 @@ fn runs_template(pod: &Value, workload: &Value) -> bool {
             .into_iter()
             .flat_map(move |pointer| list(spec, pointer))
     };
-    let has_same_user = |a: &Value, b: &Value| {
-        ["runAsNonRoot", "runAsUser"]
-            .iter()
-            .all(|field| a["securityContext"][field] == b["securityContext"][field])
-    };
-    let is_same = |a: &Value, b: &Value| {
-        ["name", "image", "command", "args"]
-            .iter()
-            .all(|field| a[field] == b[field])
-            && has_same_user(a, b)
-    };
     let spec = &pod["spec"];
     has_same_user(spec, template)
         && containers(template)
-            .all(|wanted| containers(spec).any(|container| is_same(container, wanted)))
+            .all(|wanted| containers(spec).any(|container| is_same_container(container, wanted)))
+}
+
+fn has_same_user(a: &Value, b: &Value) -> bool {
+    ["runAsNonRoot", "runAsUser"]
+        .iter()
+        .all(|field| a["securityContext"][field] == b["securityContext"][field])
+}
+
+fn is_same_container(a: &Value, b: &Value) -> bool {
+    ["name", "image", "command", "args"]
+        .iter()
+        .all(|field| a[field] == b[field])
+        && has_same_user(a, b)
 }
 
 /// Returns the health of a ready ReplicaSet whose pods run an earlier template. Its status does not show that.

@@ -146,15 +146,17 @@ fn list_added_items(merged: &[Value], step: &PathStep, versions: &FieldVersions<
         .flatten()
         .chain(merged)
         .collect();
-    let is_known = |item: &Value| {
-        known.iter().any(|other| match item.get("name") {
-            Some(name) => other["name"] == *name,
-            None => *other == item,
-        })
-    };
-
     let live = select_items(versions.live, step).into_iter();
-    live.filter(|item| !is_known(item)).cloned().collect()
+    live.filter(|item| !is_known_item(item, &known))
+        .cloned()
+        .collect()
+}
+
+fn is_known_item(item: &Value, known: &[&Value]) -> bool {
+    known.iter().any(|other| match item.get("name") {
+        Some(name) => other["name"] == *name,
+        None => *other == item,
+    })
 }
 
 fn select_items<'a>(list: Option<&'a Value>, step: &PathStep) -> Vec<&'a Value> {

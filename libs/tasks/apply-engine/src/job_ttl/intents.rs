@@ -72,17 +72,19 @@ impl JobIntents {
         pairs: &[ObjectPair],
     ) -> Result<BTreeMap<String, PendingJobs>, StepError> {
         let parents = self.read_parents(pairs).await?;
-        let find_problem = |(namespace, parent): (&String, &ParentRecords)| {
-            let jobs = pairs
-                .iter()
-                .map(|(desired, _)| desired)
-                .filter(|desired| desired.is_job());
-            find_job_limit_problem(
-                jobs.filter(|job| job.object.namespace == *namespace),
-                &parent.records,
-            )
-        };
-        let mut problems: Vec<_> = parents.iter().filter_map(find_problem).collect();
+        let mut problems: Vec<_> = parents
+            .iter()
+            .filter_map(|(namespace, parent)| {
+                let jobs = pairs
+                    .iter()
+                    .map(|(desired, _)| desired)
+                    .filter(|desired| desired.is_job());
+                find_job_limit_problem(
+                    jobs.filter(|job| job.object.namespace == *namespace),
+                    &parent.records,
+                )
+            })
+            .collect();
         let mut pending_jobs = BTreeMap::<String, PendingJobs>::new();
         for (desired, live) in pairs {
             let Some(ttl) = read_ttl(desired) else {
@@ -211,11 +213,13 @@ impl JobIntents {
         records: &ApplyRecords,
     ) -> Result<Option<JobRecord>, StepError> {
         let listed = self.job_ends.list_job_events(desired).await?;
-        let is_about_this_run = |event: &&Value| {
-            first_seen(event).is_some_and(|at| at >= began - EVENT_TIME_TOLERANCE)
-                && !records.has_job(view::text(event, "/involvedObject/uid"))
-        };
-        let events: Vec<_> = listed.iter().filter(is_about_this_run).collect();
+        let events: Vec<_> = listed
+            .iter()
+            .filter(|event| {
+                first_seen(event).is_some_and(|at| at >= began - EVENT_TIME_TOLERANCE)
+                    && !records.has_job(view::text(event, "/involvedObject/uid"))
+            })
+            .collect();
         let complete = events
             .iter()
             .find_map(|e| parse_event_reason(view::text(e, "/reason")));
@@ -232,11 +236,13 @@ impl JobIntents {
 
 /// Returns the seconds after which a finished `kind: Job` is deleted. `None` if the Job stays.
 fn read_ttl(desired: &DesiredObject) -> Option<u64> {
+    if !desired.is_job() {
+        return None;
+    }
     desired
         .manifest
         .pointer("/spec/ttlSecondsAfterFinished")
         .and_then(Value::as_u64)
-        .filter(|_| desired.is_job())
 }
 
 /// Returns true if an apply may create this object, and the object is a `kind: Job`.

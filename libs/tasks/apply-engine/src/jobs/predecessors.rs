@@ -122,16 +122,6 @@ impl Predecessors<'_> {
                 desired.is_job() && is_hook(&desired.manifest) && !desired.may_be_replaced()
             })
             .collect();
-        let is_dropped_and_running = |live: &Value| {
-            let object = view::object_ref(live);
-            view::is_job(live)
-                && is_hook(live)
-                && view::controller(live).is_none()
-                && view::job_result(live).is_none()
-                && !may_never_end(live)
-                && pairs.iter().all(|(desired, _)| desired.object != object)
-        };
-
         let mut waits = vec![];
         for (namespace, kinds) in kinds_by_namespace(hooks.iter().copied()) {
             let Some(successor) = hooks.iter().find(|hook| hook.object.namespace == namespace)
@@ -143,12 +133,25 @@ impl Predecessors<'_> {
                     .cluster
                     .list(kind, namespace.clone(), Accept::Object)
                     .await?;
-                let running = listed.items.into_iter().filter(is_dropped_and_running);
+                let running = listed
+                    .items
+                    .into_iter()
+                    .filter(|live| is_dropped_running_hook(live, pairs));
                 waits.extend(running.map(|live| (*successor, live)));
             }
         }
         Ok(waits)
     }
+}
+
+fn is_dropped_running_hook(live: &Value, pairs: &[ObjectPair]) -> bool {
+    let object = view::object_ref(live);
+    view::is_job(live)
+        && is_hook(live)
+        && view::controller(live).is_none()
+        && view::job_result(live).is_none()
+        && !may_never_end(live)
+        && pairs.iter().all(|(desired, _)| desired.object != object)
 }
 
 /// Returns true if no container of a Job runs, and it is known what keeps them from starting.

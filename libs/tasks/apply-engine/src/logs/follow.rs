@@ -136,9 +136,10 @@ impl PodLister {
 
     async fn list_followed_pods(&self) -> Result<ListedPods, StepError> {
         let pods = find_selected_pods(&self.cluster, &self.selection).await?;
-        let has_ended =
-            |pod: &Value| matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed");
-        let are_last = pods.iter().all(has_ended) && !self.expects_pods().await?;
+        let are_last = pods
+            .iter()
+            .all(|pod| matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed"))
+            && !self.expects_pods().await?;
         Ok(ListedPods { pods, are_last })
     }
 
@@ -277,10 +278,12 @@ impl LogFollower {
                     source.container.clone(),
                 );
                 let state = ContainerState::read(pod, &source.container);
-                let tail = first_tail.filter(|_| state.has_started);
+                let tail = if state.has_started { first_tail } else { None };
                 existing.insert(key.clone());
-                let new = || FollowedContainer::new(source, tail);
-                let container = self.containers.entry(key.clone()).or_insert_with(new);
+                let container = self
+                    .containers
+                    .entry(key.clone())
+                    .or_insert_with(|| FollowedContainer::new(source, tail));
                 let is_starting = !state.has_started && !has_problem;
                 if !container.needs_opening(state) || is_starting && first_tail.is_none() {
                     continue;
@@ -298,7 +301,11 @@ impl LogFollower {
         self.containers
             .retain(|key, container| container.is_open || existing.contains(key));
         let is_new = skipped > 0 && !std::mem::replace(&mut self.has_reported_skipped, true);
-        describe_skipped(open + skipped).filter(|_| is_new)
+        if is_new {
+            describe_skipped(open + skipped)
+        } else {
+            None
+        }
     }
 }
 

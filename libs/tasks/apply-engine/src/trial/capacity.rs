@@ -31,21 +31,25 @@ fn find_bounds(manifest: &Value, original: &ObjectRef) -> Option<[&'static str; 
 
 /// Returns the number of pods to which the traffic has to return, within the limit of the revision's autoscaler.
 pub(super) fn choose_floor(original: &ObjectRef, running: i64, rendered: &Rendered) -> i64 {
-    let read_limit = |RenderedObject { manifest, .. }: &RenderedObject| {
-        manifest["spec"][find_bounds(manifest, original)?[1]].as_i64()
-    };
     rendered
         .objects
         .iter()
-        .filter_map(read_limit)
+        .filter_map(|RenderedObject { manifest, .. }| {
+            manifest["spec"][find_bounds(manifest, original)?[1]].as_i64()
+        })
         .fold(running, i64::min)
 }
 
 impl Trial {
     /// Returns an autoscaler with its minimum raised to the floor of its Deployment; `None` if it needs no change.
     pub(super) fn raise_minimum(&self, object: &RenderedObject) -> Option<RenderedObject> {
-        let mut copies = self.copies.iter().filter(|_| self.holds_floor);
-        let (floor, [minimum, _]) = copies
+        if !self.holds_floor {
+            return None;
+        }
+
+        let (floor, [minimum, _]) = self
+            .copies
+            .iter()
             .find_map(|copy| Some((copy.floor, find_bounds(&object.manifest, &copy.original)?)))?;
         (object.manifest["spec"][minimum].as_i64().unwrap_or(1) < floor).then(|| {
             let mut raised = object.clone();

@@ -33,11 +33,6 @@ pub(super) fn replace_labels(template: &mut Value, labels: &Value, others: &[&Va
             template["metadata"]["annotations"][annotation] = value.clone();
         }
     }
-    let is_shared = |selector: &Value| {
-        others
-            .iter()
-            .any(|other| matches_labels(selector, read_pod_labels(other)))
-    };
     for (pointer, attracts) in [
         ("/affinity/podAffinity", true),
         ("/affinity/podAntiAffinity", false),
@@ -49,7 +44,7 @@ pub(super) fn replace_labels(template: &mut Value, labels: &Value, others: &[&Va
         visit_objects(rules, &mut |term| {
             // The pods of other workloads still attract the copy.
             if misses_copy(&term["labelSelector"], &own, labels)
-                && !(attracts && is_shared(&term["labelSelector"]))
+                && !(attracts && selects_any(&term["labelSelector"], others))
             {
                 term["labelSelector"] = json!({"matchLabels": {COPY_LABEL: labels[COPY_LABEL]}});
             }
@@ -61,6 +56,12 @@ pub(super) fn replace_labels(template: &mut Value, labels: &Value, others: &[&Va
             }
         });
     }
+}
+
+fn selects_any(selector: &Value, others: &[&Value]) -> bool {
+    others
+        .iter()
+        .any(|other| matches_labels(selector, read_pod_labels(other)))
 }
 
 /// Returns why a copy with these `labels` would break a rule that keeps its pods apart from those of another workload.

@@ -47,11 +47,12 @@ pub(crate) async fn plan_trial(
     let mut originals = vec![];
     let mut canary_time = Some(SignedDuration::ZERO);
     for desired in desired_objects(rendered) {
-        let Some(strategy) =
-            read_strategy(&desired.manifest).filter(|_| replaces_pods(&desired.object, plan))
-        else {
+        let Some(strategy) = read_strategy(&desired.manifest) else {
             continue;
         };
+        if !replaces_pods(&desired.object, plan) {
+            continue;
+        }
         let Some(copy) = plan_copy(cluster, &desired, strategy, rendered).await? else {
             continue;
         };
@@ -95,17 +96,16 @@ pub(crate) async fn plan_trial(
 }
 
 pub(super) fn replaces_pods(workload: &ObjectRef, plan: &DryRunResult) -> bool {
-    let has_new_settings = || {
-        plan.problems
-            .iter()
-            .any(|found| found.code == PODS_RESTART && found.object == workload.to_string())
-    };
     let update = plan
         .changes
         .iter()
         .find(|change| change.object == *workload && change.change == ChangeKind::Update);
     update.is_some_and(|update| {
-        has_new_settings()
+        let has_new_settings = plan
+            .problems
+            .iter()
+            .any(|found| found.code == PODS_RESTART && found.object == workload.to_string());
+        has_new_settings
             || update
                 .fields
                 .iter()
@@ -324,16 +324,15 @@ async fn list_settings_in_use(
 
 /// Chooses the settings that the revision changes or deletes later.
 fn choose_copied_settings(plan: &DryRunResult, early: &[ObjectRef]) -> Vec<ObjectRef> {
-    let is_copied = |Change { object, change, .. }: &&Change| {
-        matches!(
-            Kind::of(&object.api_version, &object.kind),
-            Kind::ConfigMap | Kind::Secret
-        ) && !matches!(change, ChangeKind::Unchanged | ChangeKind::Keep)
-            && !early.contains(object)
-    };
     plan.changes
         .iter()
-        .filter(is_copied)
+        .filter(|Change { object, change, .. }| {
+            matches!(
+                Kind::of(&object.api_version, &object.kind),
+                Kind::ConfigMap | Kind::Secret
+            ) && !matches!(change, ChangeKind::Unchanged | ChangeKind::Keep)
+                && !early.contains(object)
+        })
         .map(|change| change.object.clone())
         .collect()
 }
@@ -343,31 +342,36 @@ fn find_jobs_with_new_settings(
     plan: &DryRunResult,
     copied: &[ObjectRef],
 ) -> Vec<ObjectRef> {
-    let is_new = |read: SettingReference| {
-        let changes = plan
-            .changes
-            .iter()
-            .filter(|change| change.object == read.setting && copied.contains(&change.object));
-        let mut keys = changes
-            .flat_map(|change| &change.fields)
-            .filter_map(|change| {
-                let key = VALUE_MAPS
-                    .iter()
-                    .find_map(|map| change.field.strip_prefix(map))?;
-                Some(
-                    key.strip_prefix('.')
-                        .unwrap_or(key)
-                        .trim_matches(['[', '"', ']']),
-                )
-            });
-        keys.any(|key| read.keys.is_empty() || read.keys.iter().any(|own| own == key))
-    };
     let jobs = list_manifests(rendered)
         .into_iter()
         .filter(|manifest| view::is_job(manifest));
-    jobs.filter(|job| list_references(job).into_iter().any(is_new))
-        .map(view::object_ref)
-        .collect()
+    jobs.filter(|job| {
+        list_references(job)
+            .into_iter()
+            .any(|read| reads_new_value(&read, plan, copied))
+    })
+    .map(view::object_ref)
+    .collect()
+}
+
+fn reads_new_value(read: &SettingReference, plan: &DryRunResult, copied: &[ObjectRef]) -> bool {
+    let changes = plan
+        .changes
+        .iter()
+        .filter(|change| change.object == read.setting && copied.contains(&change.object));
+    let mut keys = changes
+        .flat_map(|change| &change.fields)
+        .filter_map(|change| {
+            let key = VALUE_MAPS
+                .iter()
+                .find_map(|map| change.field.strip_prefix(map))?;
+            Some(
+                key.strip_prefix('.')
+                    .unwrap_or(key)
+                    .trim_matches(['[', '"', ']']),
+            )
+        });
+    keys.any(|key| read.keys.is_empty() || read.keys.iter().any(|own| own == key))
 }
 
 /// Chooses the Jobs that the copies wait for, and new objects that pods may use, unless they wait for an original or
@@ -382,46 +386,45 @@ fn choose_early_objects(
         .iter()
         .flat_map(|original| list_dependencies(original, rendered))
         .collect();
-    let is_early = |manifest: &&Value| {
-        let object = view::object_ref(manifest);
-        let can_happen_now = |kind| {
-            plan.changes
-                .iter()
-                .any(|change| change.object == object && change.change == kind)
-                && !list_dependencies(manifest, rendered)
-                    .into_iter()
-                    .any(|other| originals.contains(other))
-        };
-        match view::kind(manifest) {
-            Kind::Job | Kind::Pod => view::is_job(manifest) && awaited.contains(manifest),
-            Kind::ConfigMap | Kind::Secret => {
-                let has_rules = manifest["metadata"]["labels"].get(SCALING_RULES).is_some();
-                // Without the numbers of unchanged settings, their readers would restart when the original is updated.
-                can_happen_now(ChangeKind::Unchanged)
-                    || (!has_rules
-                        && !settings_in_use.contains(&object)
-                        && can_happen_now(ChangeKind::Create))
-            }
-            Kind::Deployment
-            | Kind::DaemonSet
-            | Kind::ReplicaSet
-            | Kind::Other
-            | Kind::PersistentVolumeClaim
-            | Kind::Role
-            | Kind::RoleBinding
-            | Kind::Service
-            | Kind::ServiceAccount
-            | Kind::StatefulSet => can_happen_now(ChangeKind::Create),
-            Kind::CronJob
-            | Kind::HorizontalPodAutoscaler
-            | Kind::Ingress
-            | Kind::NetworkPolicy
-            | Kind::PodDisruptionBudget => false,
-        }
-    };
     list_manifests(rendered)
         .into_iter()
-        .filter(is_early)
+        .filter(|manifest| {
+            let object = view::object_ref(manifest);
+            let can_happen_now = |kind| {
+                plan.changes
+                    .iter()
+                    .any(|change| change.object == object && change.change == kind)
+                    && !list_dependencies(manifest, rendered)
+                        .into_iter()
+                        .any(|other| originals.contains(other))
+            };
+            match view::kind(manifest) {
+                Kind::Job | Kind::Pod => view::is_job(manifest) && awaited.contains(manifest),
+                Kind::ConfigMap | Kind::Secret => {
+                    let has_rules = manifest["metadata"]["labels"].get(SCALING_RULES).is_some();
+                    // Without the numbers of unchanged settings, their readers would restart when the original is updated.
+                    can_happen_now(ChangeKind::Unchanged)
+                        || (!has_rules
+                            && !settings_in_use.contains(&object)
+                            && can_happen_now(ChangeKind::Create))
+                }
+                Kind::Deployment
+                | Kind::DaemonSet
+                | Kind::ReplicaSet
+                | Kind::Other
+                | Kind::PersistentVolumeClaim
+                | Kind::Role
+                | Kind::RoleBinding
+                | Kind::Service
+                | Kind::ServiceAccount
+                | Kind::StatefulSet => can_happen_now(ChangeKind::Create),
+                Kind::CronJob
+                | Kind::HorizontalPodAutoscaler
+                | Kind::Ingress
+                | Kind::NetworkPolicy
+                | Kind::PodDisruptionBudget => false,
+            }
+        })
         .map(view::object_ref)
         .collect()
 }

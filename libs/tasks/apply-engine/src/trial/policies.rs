@@ -24,13 +24,12 @@ const CLOSED_RANGES: [&str; 5] = [
 /// Returns the policies that extend `policy` to the copies in its namespace, each given with its original.
 pub(super) fn extend_policy(policy: &Value, copies: &[(&PlannedCopy, &Value)]) -> Vec<Value> {
     let select_copies = |selector: &Value| {
-        let is_missed = |(copy, original): &&(&PlannedCopy, &Value)| {
-            matches_labels(selector, read_pod_labels(original))
-                && !matches_labels(selector, &copy.labels)
-        };
         let names: Vec<_> = copies
             .iter()
-            .filter(is_missed)
+            .filter(|(copy, original)| {
+                matches_labels(selector, read_pod_labels(original))
+                    && !matches_labels(selector, &copy.labels)
+            })
             .map(|(copy, _)| &copy.original.name)
             .collect();
         (!names.is_empty())
@@ -75,25 +74,31 @@ pub(super) fn extend_policy(policy: &Value, copies: &[(&PlannedCopy, &Value)]) -
         for_copies["podSelector"] = selector;
         ("pods", for_copies)
     });
-    let build_policy = |(part, spec)| {
-        // The trial of another task may extend the same policy.
-        let (copy, original) = copies.first()?;
-        let name = format!(
-            "{}-{part}-{}",
-            view::text(policy, "/metadata/name"),
-            copy.original.name
-        );
-        let metadata = build_metadata(original, &name);
-        Some(
-            json!({"apiVersion": policy["apiVersion"], "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}),
-        )
-    };
     has_peers
         .then_some(("peers", for_peers))
         .into_iter()
         .chain(for_copies)
-        .filter_map(build_policy)
+        .filter_map(|(part, spec)| build_extension(policy, copies, part, &spec))
         .collect()
+}
+
+fn build_extension(
+    policy: &Value,
+    copies: &[(&PlannedCopy, &Value)],
+    part: &str,
+    spec: &Value,
+) -> Option<Value> {
+    // The trial of another task may extend the same policy.
+    let (copy, original) = copies.first()?;
+    let name = format!(
+        "{}-{part}-{}",
+        view::text(policy, "/metadata/name"),
+        copy.original.name
+    );
+    let metadata = build_metadata(original, &name);
+    Some(
+        json!({"apiVersion": policy["apiVersion"], "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}),
+    )
 }
 
 /// Removes the egress rules that a tenant may not write from the extension of another's policy. Returns a copy that
@@ -110,24 +115,23 @@ pub(super) fn remove_closed_egress<'a>(
     let selects = |policy: &Value, copy: &PlannedCopy| {
         matches_labels(&policy["spec"]["podSelector"], &copy.labels)
     };
-    let lacks_rule = |copy: &&PlannedCopy| {
+    copies.iter().map(|(copy, _)| *copy).find(|copy| {
         let own = || {
             existing
                 .iter()
                 .filter(|policy| selects(policy, copy))
                 .flat_map(|own| view::list(own, "/spec/egress"))
         };
-        let leads_to_copy = |rule: &Value| {
-            view::list(rule, "/to").iter().any(|peer| {
-                peer["podSelector"].is_object()
-                    && matches_labels(&peer["podSelector"], &copy.labels)
-            })
-        };
         closed.iter().any(|rule| {
-            (selects(extension, copy) || leads_to_copy(rule)) && own().all(|own| own != rule)
+            (selects(extension, copy) || leads_to_copy(rule, copy)) && own().all(|own| own != rule)
         })
-    };
-    copies.iter().map(|(copy, _)| *copy).find(lacks_rule)
+    })
+}
+
+fn leads_to_copy(rule: &Value, copy: &PlannedCopy) -> bool {
+    view::list(rule, "/to").iter().any(|peer| {
+        peer["podSelector"].is_object() && matches_labels(&peer["podSelector"], &copy.labels)
+    })
 }
 
 fn is_open_to_tenants(rule: &Value) -> bool {
@@ -154,11 +158,10 @@ fn is_public(block: &Value) -> bool {
         return false;
     };
     CLOSED_RANGES.into_iter().all(|range| {
-        let is_apart =
-            |(closed, own): (u32, u32)| (address ^ closed).leading_zeros() < own.min(length);
         view::list(block, "/except")
             .iter()
             .any(|except| except == range)
-            || parse(range).is_some_and(is_apart)
+            || parse(range)
+                .is_some_and(|(closed, own)| (address ^ closed).leading_zeros() < own.min(length))
     })
 }

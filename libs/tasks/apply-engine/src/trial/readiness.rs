@@ -29,10 +29,11 @@ pub(crate) async fn read_readiness(
     cluster: &TaskApi,
     trial: &Trial,
 ) -> Result<Vec<PodReadiness>, StepError> {
-    let copies = trial
-        .copies
-        .iter()
-        .filter(|_| trial.step < TrialStep::Updating);
+    if trial.step >= TrialStep::Updating {
+        return Ok(vec![]);
+    }
+
+    let copies = trial.copies.iter();
     let selector = format!("{},{COPY_LABEL}", cluster.task.selector());
     let mut found = vec![];
     for namespace in copies

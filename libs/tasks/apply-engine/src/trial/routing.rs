@@ -105,15 +105,15 @@ pub(crate) async fn overlap_return(
     for namespace in namespaces {
         for service in list_services(cluster, namespace, &mut waiting).await? {
             let own = view::annotation(&service, OWN_ROUTING_ANNOTATION);
+            if own.is_empty() {
+                continue;
+            }
             let label = if view::annotation(&service, OVERLAP_ANNOTATION).is_empty() {
                 COPY_LABEL
             } else {
                 SERVES
             };
-            let Some(name) = service["spec"]["selector"][label]
-                .as_str()
-                .filter(|_| !own.is_empty())
-            else {
+            let Some(name) = service["spec"]["selector"][label].as_str() else {
                 continue;
             };
             let original = &refer_to_neighbour(&service, Kind::Deployment, name);

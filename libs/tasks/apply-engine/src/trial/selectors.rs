@@ -40,19 +40,22 @@ pub(super) fn read_pod_labels(workload: &Value) -> &Value {
 }
 
 pub(super) fn matches_labels(selector: &Value, labels: &Value) -> bool {
-    let holds = |expression: &Value| {
-        let value = &labels[view::text(expression, "/key")];
-        match view::text(expression, "/operator") {
-            "In" => view::list(expression, "/values").contains(value),
-            "NotIn" => !view::list(expression, "/values").contains(value),
-            "Exists" => !value.is_null(),
-            _ => value.is_null(),
-        }
-    };
     selector["matchLabels"]
         .as_object()
         .into_iter()
         .flatten()
         .all(|(key, value)| labels[key] == *value)
-        && view::list(selector, "/matchExpressions").iter().all(holds)
+        && view::list(selector, "/matchExpressions")
+            .iter()
+            .all(|expression| matches_expression(expression, labels))
+}
+
+fn matches_expression(expression: &Value, labels: &Value) -> bool {
+    let value = &labels[view::text(expression, "/key")];
+    match view::text(expression, "/operator") {
+        "In" => view::list(expression, "/values").contains(value),
+        "NotIn" => !view::list(expression, "/values").contains(value),
+        "Exists" => !value.is_null(),
+        _ => value.is_null(),
+    }
 }

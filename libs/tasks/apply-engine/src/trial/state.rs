@@ -113,12 +113,13 @@ impl PlannedCopy {
 impl Trial {
     /// Moves to the next step. `Returning` is applied twice if it has to lower the minimum of an autoscaler again.
     pub fn advance(&mut self, now: Timestamp) {
-        let is_next = |step: &TrialStep| {
-            *step > self.step && self.copies.iter().any(|copy| copy.takes_part_in(*step))
-        };
-        match TrialStep::ALL.into_iter().find(is_next) {
-            _ if self.step == TrialStep::Returning && self.holds_floor => self.holds_floor = false,
-            next => self.step = next.unwrap_or(self.step),
+        if self.step == TrialStep::Returning && self.holds_floor {
+            self.holds_floor = false;
+        } else {
+            let next = TrialStep::ALL.into_iter().find(|step| {
+                *step > self.step && self.copies.iter().any(|copy| copy.takes_part_in(*step))
+            });
+            self.step = next.unwrap_or(self.step);
         }
         self.is_applied = false;
         self.since = now;

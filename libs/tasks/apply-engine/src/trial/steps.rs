@@ -47,9 +47,8 @@ impl Trial {
                 .find_map(|copy| self.switch_service(copy, object))
             {
                 real.push(switched);
-            } else if let Some(raised) = self
-                .raise_minimum(object)
-                .filter(|_| self.step >= TrialStep::Switching)
+            } else if self.step >= TrialStep::Switching
+                && let Some(raised) = self.raise_minimum(object)
             {
                 real.push(raised);
             } else if self.step == TrialStep::Updating {
@@ -73,15 +72,11 @@ impl Trial {
             .iter()
             .map(|object| view::object_ref(&object.manifest))
             .collect();
-        let is_other = |manifest: &Value| {
-            view::kind(manifest).has_rollouts() && !known.contains(&view::object_ref(manifest))
-        };
-        step.objects.extend(
-            rendered
-                .objects
-                .into_iter()
-                .filter(|object| is_other(&object.manifest)),
-        );
+        let others = rendered.objects.into_iter().filter(|object| {
+            view::kind(&object.manifest).has_rollouts()
+                && !known.contains(&view::object_ref(&object.manifest))
+        });
+        step.objects.extend(others);
         step
     }
 
@@ -149,7 +144,11 @@ impl Trial {
         let is_due = service.kind == "Service"
             && service.namespace == copy.original.namespace
             && copy.serves_in(self.step);
-        let earlier = copy.services.get(&service.name).filter(|_| is_due)?;
+        if !is_due {
+            return None;
+        }
+
+        let earlier = copy.services.get(&service.name)?;
         let own = if self.step == TrialStep::Updating {
             &object.manifest["spec"]
         } else {

@@ -73,12 +73,10 @@ impl Engine {
 
         let served = self.list_served_kinds(DISCOVERY_PAUSE).await?;
         // Controllers copy the labels of a task to these, or change them all the time.
-        let is_derived = |kind: &str| {
-            ["Event", "Endpoints", "EndpointSlice", "ControllerRevision"].contains(&kind)
-        };
+        let derived = ["Event", "Endpoints", "EndpointSlice", "ControllerRevision"];
         Ok(served
             .iter()
-            .filter(|extra| !is_derived(&extra.kind))
+            .filter(|extra| !derived.contains(&extra.kind.as_str()))
             .filter_map(|extra| {
                 find_known_kind(
                     extra.api_versions.first()?,

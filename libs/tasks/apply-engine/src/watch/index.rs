@@ -115,13 +115,15 @@ impl HealthIndex {
         let manager = format!("marea-{}", key.id);
         let mut hasher = DefaultHasher::new();
         let mut has_other_writer = false;
-        let writers = view::list(object, "/metadata/managedFields")
-            .iter()
-            .filter(|entry| entry["subresource"] != "status");
-        for entry in writers.filter(|_| view::controller(object).is_none()) {
-            entry.hash(&mut hasher);
-            has_other_writer |=
-                entry["manager"] != manager && entry["manager"] != "kube-controller-manager";
+        if view::controller(object).is_none() {
+            let writers = view::list(object, "/metadata/managedFields")
+                .iter()
+                .filter(|entry| entry["subresource"] != "status");
+            for entry in writers {
+                entry.hash(&mut hasher);
+                has_other_writer |=
+                    entry["manager"] != manager && entry["manager"] != "kube-controller-manager";
+            }
         }
         if !self.follows_health() {
             let digest = ObjectDigest {

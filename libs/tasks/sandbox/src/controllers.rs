@@ -90,12 +90,14 @@ pub(crate) struct Controllers {
 /// Returns the calls that create the namespaces of a new cluster.
 pub(crate) fn initial_namespaces() -> Vec<Call> {
     let names = ["default", "kube-system", "kube-public", "kube-node-lease"];
-    let create = |name: &str| {
-        let key = Key::new(resource_of_kind("Namespace"), "", name);
-        Call::new(Verb::Create, &key, "kube-apiserver")
-            .with_body(json!({"metadata": {"name": name}}))
-    };
-    names.into_iter().map(create).collect()
+    names
+        .into_iter()
+        .map(|name| {
+            let key = Key::new(resource_of_kind("Namespace"), "", name);
+            Call::new(Verb::Create, &key, "kube-apiserver")
+                .with_body(json!({"metadata": {"name": name}}))
+        })
+        .collect()
 }
 
 impl Controllers {
@@ -262,12 +264,11 @@ impl<'a> View<'a> {
 
     /// Returns the objects of a kind that the object with this uid controls, sorted by name.
     fn controlled_objects(&self, kind: &str, uid: &str) -> Vec<(&'a Key, &'a Arc<Value>)> {
-        let is_controlled = |object: &Value| {
+        let mut dependents = self.store.list_dependents(resource_of_kind(kind), uid);
+        dependents.retain(|(_, object)| {
             let mut owners = items(object, "metadata.ownerReferences").iter();
             owners.any(|o| text(o, "uid") == uid && flag(o, "controller"))
-        };
-        let mut dependents = self.store.list_dependents(resource_of_kind(kind), uid);
-        dependents.retain(|(_, object)| is_controlled(object));
+        });
         dependents
     }
 }

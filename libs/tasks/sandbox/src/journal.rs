@@ -50,10 +50,9 @@ struct Snapshot {
 
 /// Writes a snapshot.
 pub(crate) fn write_snapshot(store: &Store, seed: u64) -> Vec<u8> {
-    let raw = |object: &Value| RawValue::from_string(object.to_string()).expect("JSON was written");
     let objects = store
         .iter_objects()
-        .map(|(_, object)| raw(object))
+        .map(|(_, object)| RawValue::from_string(object.to_string()).expect("JSON was written"))
         .collect();
     serde_json::to_vec(&Snapshot {
         seed,
@@ -65,11 +64,10 @@ pub(crate) fn write_snapshot(store: &Store, seed: u64) -> Vec<u8> {
 
 /// Reads a snapshot: its state and its seed.
 pub(crate) fn read_snapshot(bytes: &[u8]) -> Result<(SavedState, u64), Error> {
-    let error = |e: serde_json::Error| Error(e.to_string());
     let Snapshot {
         seed,
         version,
         objects,
-    } = serde_json::from_slice(bytes).map_err(error)?;
+    } = serde_json::from_slice(bytes).map_err(|e| Error(e.to_string()))?;
     Ok((SavedState { version, objects }, seed))
 }

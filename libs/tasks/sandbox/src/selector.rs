@@ -44,11 +44,10 @@ impl Selection {
             .map(parse_field)
             .collect::<Option<Vec<_>>>();
         let fields = fields.ok_or_else(|| Failure::bad_request("invalid field selector"))?;
-        let is_supported = |name: &str| {
-            matches!(name, "metadata.name" | "metadata.namespace")
-                || selectable_fields(resource).contains(&name)
-        };
-        if let Some((name, ..)) = fields.iter().find(|(name, ..)| !is_supported(name)) {
+        if let Some((name, ..)) = fields
+            .iter()
+            .find(|(name, ..)| !is_supported_field(resource, name))
+        {
             return Err(Failure::bad_request(format!(
                 "field label not supported: {name}"
             )));
@@ -59,10 +58,9 @@ impl Selection {
     /// Returns true if an object is selected.
     pub(crate) fn matches(&self, object: &Value) -> bool {
         let labels = at(object, "metadata.labels");
-        let label_value = |key: &str| labels.get(key).and_then(Value::as_str);
         self.labels
             .iter()
-            .all(|requirement| requirement.is_met(label_value))
+            .all(|requirement| requirement.is_met(|key| labels.get(key).and_then(Value::as_str)))
             && self
                 .fields
                 .iter()
@@ -71,21 +69,26 @@ impl Selection {
 
     /// Returns a label that every selected object has, as `key=value`, or as `key` if its value does not matter.
     pub(crate) fn required_label(&self) -> Option<String> {
-        let with_value = |r: &Requirement| match r {
-            Requirement::In(key, values) if values.len() == 1 => {
-                Some(format!("{key}={}", values[0]))
-            }
-            _ => None,
-        };
-        let any_value = |r: &Requirement| match r {
-            Requirement::Exists(key) => Some(key.clone()),
-            _ => None,
-        };
         self.labels
             .iter()
-            .find_map(with_value)
-            .or_else(|| self.labels.iter().find_map(any_value))
+            .find_map(|r| match r {
+                Requirement::In(key, values) if values.len() == 1 => {
+                    Some(format!("{key}={}", values[0]))
+                }
+                _ => None,
+            })
+            .or_else(|| {
+                self.labels.iter().find_map(|r| match r {
+                    Requirement::Exists(key) => Some(key.clone()),
+                    _ => None,
+                })
+            })
     }
+}
+
+fn is_supported_field(resource: &Resource, name: &str) -> bool {
+    matches!(name, "metadata.name" | "metadata.namespace")
+        || selectable_fields(resource).contains(&name)
 }
 
 /// Returns the fields by which objects of a kind can be selected, besides their name and namespace.
@@ -150,7 +153,11 @@ impl Requirement {
 fn split_requirements(text: &str) -> Vec<&str> {
     let mut depth = 0_i32;
     let parts = text.split(|c: char| {
-        depth += i32::from(c == '(') - i32::from(c == ')');
+        match c {
+            '(' => depth += 1,
+            ')' => depth -= 1,
+            _ => {}
+        }
         c == ',' && depth == 0
     });
     parts.map(str::trim).filter(|p| !p.is_empty()).collect()
@@ -191,9 +198,10 @@ fn parse_field(text: &str) -> Option<(String, String, bool)> {
 
 /// Formats a `metav1.LabelSelector` as a `labelSelector`, sorted by key as in the API server.
 pub(crate) fn format_selector(selector: &Value) -> String {
-    let format_pair =
-        |(key, value): (&String, &Value)| format!("{key}={}", value.as_str().unwrap_or_default());
-    let labels = entries(selector, "matchLabels").map(|pair| (pair.0.as_str(), format_pair(pair)));
+    let labels = entries(selector, "matchLabels").map(|(key, value)| {
+        let value = value.as_str().unwrap_or_default();
+        (key.as_str(), format!("{key}={value}"))
+    });
     let expressions = items(selector, "matchExpressions")
         .iter()
         .map(|e| (text(e, "key"), format_expression(e)));
@@ -225,20 +233,21 @@ fn format_expression(expression: &Value) -> String {
 pub(crate) fn matches_labels(selector: &Value, object: &Value) -> bool {
     let labels = at(object, "metadata.labels");
     let equal = entries(selector, "matchLabels").all(|(key, value)| labels.get(key) == Some(value));
-    let is_expression_met = |e: &Value| {
-        let value = labels.get(text(e, "key"));
-        let is_in_values = value.is_some_and(|v| items(e, "values").contains(v));
-        match text(e, "operator") {
-            "In" => is_in_values,
-            "NotIn" => !is_in_values,
-            "Exists" => value.is_some(),
-            "DoesNotExist" => value.is_none(),
-            _ => false,
-        }
-    };
     selector.is_object()
         && equal
         && items(selector, "matchExpressions")
             .iter()
-            .all(is_expression_met)
+            .all(|expression| matches_expression(expression, labels))
+}
+
+fn matches_expression(expression: &Value, labels: &Value) -> bool {
+    let value = labels.get(text(expression, "key"));
+    let is_in_values = value.is_some_and(|v| items(expression, "values").contains(v));
+    match text(expression, "operator") {
+        "In" => is_in_values,
+        "NotIn" => !is_in_values,
+        "Exists" => value.is_some(),
+        "DoesNotExist" => value.is_none(),
+        _ => false,
+    }
 }

@@ -296,11 +296,7 @@ impl Store {
     }
 
     fn compact(&mut self) {
-        let is_full = |store: &Self| {
-            store.log.len() > store.history.changes
-                || (store.log_bytes > store.history.bytes && store.log.len() > 1)
-        };
-        while is_full(self)
+        while self.is_log_full()
             && let Some(oldest) = self.log.pop_front()
         {
             self.compacted = oldest.version;
@@ -308,6 +304,11 @@ impl Store {
             self.objects.leave_log(oldest.version, oldest.key);
         }
         self.evict_archived();
+    }
+
+    fn is_log_full(&self) -> bool {
+        self.log.len() > self.history.changes
+            || (self.log_bytes > self.history.bytes && self.log.len() > 1)
     }
 
     /// Notes that the archive has all changes up to `version`.

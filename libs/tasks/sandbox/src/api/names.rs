@@ -36,12 +36,13 @@ pub(crate) fn hash_text(text: &str) -> u64 {
 fn encode_hash(mut number: u64, length: usize) -> String {
     const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
     let base = LETTERS.len() as u64;
-    let mut next = || {
+    let mut encoded = String::with_capacity(length);
+    for _ in 0..length {
         let letter = usize::try_from(number % base).expect("below 27");
         number /= base;
-        char::from(LETTERS[letter])
-    };
-    (0..length).map(|_| next()).collect()
+        encoded.push(char::from(LETTERS[letter]));
+    }
+    encoded
 }
 
 /// Returns true for an RFC 1123 label, the format of names of Namespaces and containers.
@@ -62,8 +63,12 @@ pub(crate) fn is_subdomain(name: &str) -> bool {
 
 /// Returns true for lower case letters, digits and inner hyphens.
 fn is_domain_part(part: &str) -> bool {
-    let inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-    !part.is_empty() && part.chars().all(inner) && !part.starts_with('-') && !part.ends_with('-')
+    !part.is_empty()
+        && part
+            .chars()
+            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
+        && !part.starts_with('-')
+        && !part.ends_with('-')
 }
 
 /// Returns true for a path segment, which any name must be.

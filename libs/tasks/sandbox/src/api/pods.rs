@@ -70,12 +70,6 @@ fn quality_of_service(pod: &Value) -> &'static str {
             .iter()
             .chain(items(pod, "spec.initContainers"))
     };
-    let has_resources = |c: &Value| {
-        entries(c, "resources.requests")
-            .chain(entries(c, "resources.limits"))
-            .next()
-            .is_some()
-    };
     let is_guaranteed = |c: &Value, name: &str| {
         let quantity = |path: &str| {
             entries(c, path)
@@ -85,7 +79,13 @@ fn quality_of_service(pod: &Value) -> &'static str {
         let limit = quantity("resources.limits");
         limit.is_some() && quantity("resources.requests") == limit
     };
-    if !containers().any(has_resources) {
+    let has_resources = containers().any(|c| {
+        entries(c, "resources.requests")
+            .chain(entries(c, "resources.limits"))
+            .next()
+            .is_some()
+    });
+    if !has_resources {
         "BestEffort"
     } else if containers().all(|c| is_guaranteed(c, "cpu") && is_guaranteed(c, "memory")) {
         "Guaranteed"

@@ -22,13 +22,11 @@ pub(super) fn assign_addresses(store: &Store, service: &mut Value) {
 
 fn assign_cluster_ip(store: &Store, service: &mut Value) {
     if text(service, "spec.clusterIP").is_empty() {
-        let nth_address = |n: u64| format!("10.96.{}.{}", n / 254 % 256, n % 254 + 1);
-        let is_taken = |address: &str| store.has_service_at(address);
         let address = find_free(
             text(service, "metadata.uid"),
             CLUSTER_ADDRESSES,
-            nth_address,
-            is_taken,
+            |n| format!("10.96.{}.{}", n / 254 % 256, n % 254 + 1),
+            |address| store.has_service_at(address),
         );
         put(service, "spec.clusterIP", address);
     }
@@ -95,10 +93,12 @@ fn assign_node_ports(store: &Store, service: &mut Value) {
         .iter_mut()
         .filter(|p| int(p, "nodePort", 0) == 0)
     {
-        let nth_port = |n: u64| (NODE_PORTS.start + n % span).to_string();
-        let is_taken =
-            |number: &str| store.has_service_at(number) || own.iter().any(|own| own == number);
-        let number = find_free(&seed, span, nth_port, is_taken);
+        let number = find_free(
+            &seed,
+            span,
+            |n| (NODE_PORTS.start + n % span).to_string(),
+            |number| store.has_service_at(number) || own.iter().any(|own| own == number),
+        );
         put(
             port,
             "nodePort",
@@ -142,11 +142,10 @@ pub(super) fn keep_addresses(store: &Store, live: &Value, service: &mut Value) {
 }
 
 fn keep_node_ports(live: &Value, service: &mut Value) {
-    let same = |a: &Value, b: &Value| a["port"] == b["port"] && a["protocol"] == b["protocol"];
     for port in items_mut(service, "spec.ports") {
         if let Some(held) = items(live, "spec.ports")
             .iter()
-            .find(|held| same(held, port))
+            .find(|held| held["port"] == port["port"] && held["protocol"] == port["protocol"])
         {
             put_default(port, "nodePort", held["nodePort"].clone());
         }

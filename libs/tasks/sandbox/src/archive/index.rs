@@ -86,14 +86,13 @@ fn object_rows(key: &Key, object: &Value) -> Vec<IndexRow> {
     let needs_controller =
         !is_passive(resource) || !text(object, "metadata.deletionTimestamp").is_empty();
     let key = key.to_text();
-    let row = |entry| IndexRow {
-        entry,
-        key: key.clone(),
-    };
     labels
         .chain(owners)
         .chain(needs_controller.then(|| TO_RECONCILE.to_owned()))
-        .map(row)
+        .map(|entry| IndexRow {
+            entry,
+            key: key.clone(),
+        })
         .collect()
 }
 

@@ -91,17 +91,18 @@ pub(super) fn reconcile(
 fn cpu_usage(view: View, target: &Value, namespace: &str) -> Option<f64> {
     let selected = pods::select_pods(view, namespace, at(target, "spec.selector"));
     let ready = selected.into_iter().filter(|pod| pods::is_ready(pod));
-    let reported_usage = |pod: &Value| -> Option<f64> {
-        at(pod, "metadata.annotations")
-            .get(names::CPU)?
-            .as_str()?
-            .trim_end_matches('%')
-            .parse()
-            .ok()
-    };
-    let shares: Vec<f64> = ready.filter_map(|pod| reported_usage(pod)).collect();
+    let shares: Vec<f64> = ready.filter_map(|pod| read_reported_usage(pod)).collect();
     let count = u32::try_from(shares.len()).ok().filter(|n| *n > 0)?;
     Some(shares.iter().sum::<f64>() / f64::from(count))
+}
+
+fn read_reported_usage(pod: &Value) -> Option<f64> {
+    at(pod, "metadata.annotations")
+        .get(names::CPU)?
+        .as_str()?
+        .trim_end_matches('%')
+        .parse()
+        .ok()
 }
 
 fn target_usage(object: &Value) -> Option<f64> {

@@ -25,8 +25,6 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
         return plan;
     }
     let jobs = view.controlled_objects("Job", text(object, "metadata.uid"));
-    let has_ended =
-        |job: &Value| is_condition_true(job, "Complete") || is_condition_true(job, "Failed");
     let active: Jobs = jobs
         .iter()
         .filter(|(_, job)| !has_ended(job))
@@ -40,15 +38,12 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
             last = start_job(&mut plan, (key, object), &active, due).or(last);
         }
     }
-    let to_reference = |(key, job): &(&Key, &Arc<Value>)| {
-        json!({
-            "kind": "Job", "apiVersion": "batch/v1", "namespace": &*key.namespace, "name": &*key.name,
-            "uid": text(job, "metadata.uid"), "resourceVersion": text(job, "metadata.resourceVersion"),
-        })
-    };
     let mut status = json!({});
     if !active.is_empty() {
-        status["active"] = active.iter().map(to_reference).collect();
+        status["active"] = active
+            .iter()
+            .map(|(key, job)| to_reference(key, job))
+            .collect();
     }
     if let Some(last) = last {
         status["lastScheduleTime"] = format_time(last).into();
@@ -62,6 +57,17 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     }
     plan.set_status(key, object, status);
     plan
+}
+
+fn has_ended(job: &Value) -> bool {
+    is_condition_true(job, "Complete") || is_condition_true(job, "Failed")
+}
+
+fn to_reference(key: &Key, job: &Value) -> Value {
+    json!({
+        "kind": "Job", "apiVersion": "batch/v1", "namespace": &*key.namespace, "name": &*key.name,
+        "uid": text(job, "metadata.uid"), "resourceVersion": text(job, "metadata.resourceVersion"),
+    })
 }
 
 /// Returns the time that is due now, if any, and the next one.

@@ -61,13 +61,13 @@ fn roll_out(
     old: &[ReplicaSet],
 ) {
     let revision = newest_revision(newest, old);
-    let is_current = |set: &Value| {
-        revision_of(set) == revision && min_ready_seconds(set) == min_ready_seconds(deployment)
-    };
     match newest {
         None => plan.push_call(create_replica_set(key, deployment, old)),
         // The change of the ReplicaSet reconciles the Deployment again.
-        Some((key, set)) if !is_current(set) => {
+        Some((key, set))
+            if revision_of(set) != revision
+                || min_ready_seconds(set) != min_ready_seconds(deployment) =>
+        {
             plan.push_call(update_replica_set(deployment, key, set, revision))
         }
         Some(newest) => scale_replica_sets(plan, deployment, newest, old),

@@ -66,12 +66,7 @@ fn remove_owners(key: &Key, object: &Value, uids: &[&str]) -> Call {
 fn delete_dependents(view: View, key: &Key, object: &Value) -> Option<Reconciliation> {
     let uid = text(object, "metadata.uid");
     let dependents = view.store.dependents(uid);
-    let blocks = |o: &Value| {
-        items(o, OWNERS)
-            .iter()
-            .any(|r| text(r, "uid") == uid && flag(r, "blockOwnerDeletion"))
-    };
-    if !dependents.iter().any(|(_, o)| blocks(o)) {
+    if !dependents.iter().any(|(_, o)| blocks_owner(o, uid)) {
         return remove_finalizer(key, object, FOREGROUND).map(|call| Reconciliation {
             calls: vec![call],
             next_run: None,
@@ -89,6 +84,12 @@ fn delete_dependents(view: View, key: &Key, object: &Value) -> Option<Reconcilia
     })
 }
 
+fn blocks_owner(dependent: &Value, uid: &str) -> bool {
+    items(dependent, OWNERS)
+        .iter()
+        .any(|r| text(r, "uid") == uid && flag(r, "blockOwnerDeletion"))
+}
+
 fn delete_with(key: &Key, object: &Value, propagation: Propagation) -> Call {
     Call::new(
         Verb::Delete(DeleteOptions::with_uid(
@@ -102,15 +103,16 @@ fn delete_with(key: &Key, object: &Value, propagation: Propagation) -> Call {
 
 /// Returns the uids of the owners that an object names but that do not exist.
 fn find_lost_owners<'a>(store: &Store, key: &Key, object: &'a Value) -> Vec<&'a str> {
-    let exists = |reference: &Value| {
-        let owner = owner_key(reference, &key.namespace).and_then(|owner| store.get(&owner));
-        owner.is_some_and(|owner| text(owner, "metadata.uid") == text(reference, "uid"))
-    };
     items(object, OWNERS)
         .iter()
-        .filter(|r| !exists(r))
+        .filter(|r| !owner_exists(store, key, r))
         .map(|r| text(r, "uid"))
         .collect()
+}
+
+fn owner_exists(store: &Store, key: &Key, reference: &Value) -> bool {
+    let owner = owner_key(reference, &key.namespace).and_then(|owner| store.get(&owner));
+    owner.is_some_and(|owner| text(owner, "metadata.uid") == text(reference, "uid"))
 }
 
 /// Returns the objects that will lack an owner because of a write: the dependents of a removed object, or a written

@@ -113,11 +113,6 @@ fn completion_index(pod: &Value) -> Option<i64> {
 
 fn collect_results<'a>(view: View<'a>, object: &Value) -> PodResults<'a> {
     let all = view.controlled_objects("Pod", text(object, "metadata.uid"));
-    let tracked = |pod: &Value| {
-        items(pod, "metadata.finalizers")
-            .iter()
-            .any(|f| f == TRACKING_FINALIZER)
-    };
     // A pod that is deleted before it ends counts as failed, unless the Job itself deletes it.
     let given_up = flag(object, "spec.suspend")
         || INTERIM_CONDITIONS
@@ -126,16 +121,10 @@ fn collect_results<'a>(view: View<'a>, object: &Value) -> PodResults<'a> {
     let has_ended = |pod: &Value| pods::has_ended(pod) || (is_terminating(pod) && !given_up);
     let ended: Vec<_> = all
         .iter()
-        .filter(|(_, pod)| has_ended(pod) && tracked(pod))
+        .filter(|(_, pod)| has_ended(pod) && is_tracked(pod))
         .copied()
         .collect();
     let succeeded = |pod: &Value| text(pod, "status.phase") == "Succeeded";
-    let finished = |pod: &Value| {
-        let statuses = items(pod, "status.containerStatuses").iter();
-        statuses
-            .filter_map(|s| parse_time(s, "state.terminated.finishedAt"))
-            .max()
-    };
     let failures = all
         .iter()
         .filter(|(_, pod)| has_ended(pod) && !succeeded(pod));
@@ -154,18 +143,32 @@ fn collect_results<'a>(view: View<'a>, object: &Value) -> PodResults<'a> {
             .collect(),
         succeeded: int(object, "status.succeeded", 0) + pods::count_pods(&ended, succeeded),
         failed: int(object, "status.failed", 0) + pods::count_pods(&ended, |pod| !succeeded(pod)),
-        last_failure: failures.filter_map(|(_, pod)| finished(pod)).max(),
+        last_failure: failures.filter_map(|(_, pod)| finish_time(pod)).max(),
         indexes,
         ended,
     }
 }
 
+fn is_tracked(pod: &Value) -> bool {
+    items(pod, "metadata.finalizers")
+        .iter()
+        .any(|f| f == TRACKING_FINALIZER)
+}
+
+fn finish_time(pod: &Value) -> Option<Timestamp> {
+    let statuses = items(pod, "status.containerStatuses").iter();
+    statuses
+        .filter_map(|s| parse_time(s, "state.terminated.finishedAt"))
+        .max()
+}
+
 fn parse_indexes(text: &str) -> BTreeSet<i64> {
-    let range = |part: &str| -> Option<std::ops::RangeInclusive<i64>> {
-        let (from, to) = part.split_once('-').unwrap_or((part, part));
-        Some(from.parse().ok()?..=to.parse().ok()?)
-    };
-    text.split(',').filter_map(range).flatten().collect()
+    text.split(',').filter_map(parse_range).flatten().collect()
+}
+
+fn parse_range(text: &str) -> Option<std::ops::RangeInclusive<i64>> {
+    let (from, to) = text.split_once('-').unwrap_or((text, text));
+    Some(from.parse().ok()?..=to.parse().ok()?)
 }
 
 fn format_indexes(indexes: &BTreeSet<i64>) -> String {
@@ -176,14 +179,17 @@ fn format_indexes(indexes: &BTreeSet<i64>) -> String {
             _ => ranges.push((*index, *index)),
         }
     }
-    let print = |(from, to): &(i64, i64)| {
-        if from == to {
-            from.to_string()
-        } else {
-            format!("{from}-{to}")
-        }
-    };
-    ranges.iter().map(print).collect::<Vec<_>>().join(",")
+    ranges
+        .iter()
+        .map(|(from, to)| {
+            if from == to {
+                from.to_string()
+            } else {
+                format!("{from}-{to}")
+            }
+        })
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 fn build_status(view: View, object: &Value, results: &PodResults) -> Value {

@@ -24,15 +24,24 @@ const NODE_NAME: &str = "sandbox-node-0";
 const RECHECK_DELAY: SignedDuration = SignedDuration::from_secs(1);
 
 fn pod_state(pod: &Value) -> PodState {
-    let waits = |s: &Value| at(s, "state.waiting.reason") == "CrashLoopBackOff";
     match text(pod, "status.phase") {
         _ if is_terminating(pod) => PodState::Deleted,
         "Succeeded" | "Failed" => PodState::Ended,
         _ if text(pod, "spec.nodeName").is_empty() => PodState::Unscheduled,
-        "Running" if items(pod, "status.containerStatuses").iter().any(waits) => PodState::BackOff,
+        "Running"
+            if items(pod, "status.containerStatuses")
+                .iter()
+                .any(is_backing_off) =>
+        {
+            PodState::BackOff
+        }
         "Running" => PodState::Running,
         _ => PodState::Scheduled,
     }
+}
+
+fn is_backing_off(status: &Value) -> bool {
+    at(status, "state.waiting.reason") == "CrashLoopBackOff"
 }
 
 pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory) -> Reconciliation {
@@ -216,12 +225,14 @@ fn find_invalid_image(pod: &Value) -> Option<(&'static str, String)> {
     let mut containers = items(pod, "spec.initContainers")
         .iter()
         .chain(items(pod, "spec.containers"));
-    let describe = |image: &str| {
-        find_image_fault(image).map(|fault| format!("the image name {image:?} {fault}"))
-    };
-    containers
-        .find_map(|container| describe(text(container, "image")))
-        .map(|message| ("InvalidImageName", message))
+    containers.find_map(|container| {
+        let image = text(container, "image");
+        let fault = find_image_fault(image)?;
+        Some((
+            "InvalidImageName",
+            format!("the image name {image:?} {fault}"),
+        ))
+    })
 }
 
 /// Returns the reason and message for a pod that waits for a missing ConfigMap or Secret, or for a missing key of one.
@@ -271,13 +282,12 @@ fn find_missing(view: View, key: &Key, pod: &Value) -> Option<(&'static str, Str
     let from = containers()
         .flat_map(|c| items(c, "envFrom"))
         .find_map(|e| explain_any(e, "configMapRef", "secretRef"));
-    let variable = || {
+    from.or_else(|| {
         let mut variables = containers().flat_map(|c| items(c, "env"));
         variables
             .find_map(|e| explain_any(e, "valueFrom.configMapKeyRef", "valueFrom.secretKeyRef"))
-    };
-    from.or_else(variable)
-        .map(|message| ("CreateContainerConfigError", message))
+    })
+    .map(|message| ("CreateContainerConfigError", message))
 }
 
 /// Returns the statuses of the pod's containers, all in one state.
@@ -288,13 +298,13 @@ fn container_statuses(
     restarts: i64,
     last: &Value,
 ) -> Value {
-    let status = |c: &Value| {
+    let statuses = items(pod, "spec.containers").iter().map(|c| {
         json!({
             "name": text(c, "name"), "image": text(c, "image"), "imageID": "", "ready": ready, "started": ready,
             "restartCount": restarts, "state": state, "lastState": last,
         })
-    };
-    items(pod, "spec.containers").iter().map(status).collect()
+    });
+    statuses.collect()
 }
 
 fn readiness_conditions(view: View, pod: &Value, ready: bool, reason: &str) -> Vec<Value> {
@@ -362,10 +372,10 @@ fn set_running(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value, re
     let now = format_time(view.now());
     let is_restart = pod_state(pod) == PodState::BackOff;
     let restarts = restart_count(pod) + i64::from(is_restart);
-    let last = items(pod, "status.containerStatuses")
-        .first()
-        .map(|s| at(s, "lastState").clone());
-    let last = last.filter(|_| is_restart).unwrap_or_else(|| json!({}));
+    let last = match items(pod, "status.containerStatuses").first() {
+        Some(status) if is_restart => at(status, "lastState").clone(),
+        _ => json!({}),
+    };
     let statuses = container_statuses(
         pod,
         &json!({"running": {"startedAt": now}}),
@@ -391,16 +401,13 @@ fn set_running(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value, re
     if !initial.is_empty() {
         let ended =
             json!({"exitCode": 0, "reason": "Completed", "startedAt": now, "finishedAt": now});
-        let status = |c: &Value| {
+        let statuses = initial.iter().map(|c| {
             json!({
                 "name": text(c, "name"), "image": text(c, "image"), "imageID": "", "ready": true,
                 "restartCount": 0, "state": {"terminated": ended}, "lastState": {},
             })
-        };
-        fields.push((
-            "initContainerStatuses",
-            initial.iter().map(status).collect(),
-        ));
+        });
+        fields.push(("initContainerStatuses", statuses.collect()));
     }
     let reason = if ready { "" } else { "ContainersNotReady" };
     update_status(

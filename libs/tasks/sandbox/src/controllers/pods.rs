@@ -64,20 +64,25 @@ pub(super) fn count_available(
     pods: &[(&Key, &Arc<Value>)],
 ) -> i64 {
     let seconds = int(owner, "spec.minReadySeconds", 0);
-    let available_from = |pod: &Value| -> Option<Timestamp> {
-        let ready = find_condition(pod, "Ready").filter(|_| seconds > 0)?;
-        parse_time(ready, "lastTransitionTime")?
-            .checked_add(SignedDuration::from_secs(seconds))
-            .ok()
-    };
     let mut available = 0;
     for (_, pod) in pods.iter().filter(|(_, pod)| is_ready(pod)) {
-        match available_from(pod).filter(|from| *from > view.now()) {
+        match available_from(pod, seconds).filter(|from| *from > view.now()) {
             Some(from) => plan.reconcile_at(from),
             None => available += 1,
         }
     }
     available
+}
+
+fn available_from(pod: &Value, seconds: i64) -> Option<Timestamp> {
+    if seconds <= 0 {
+        return None;
+    }
+
+    let ready = find_condition(pod, "Ready")?;
+    parse_time(ready, "lastTransitionTime")?
+        .checked_add(SignedDuration::from_secs(seconds))
+        .ok()
 }
 
 /// Returns a call that creates a pod from a template. A `name` that ends with `-` gets a generated suffix, which also
@@ -122,18 +127,13 @@ pub(super) fn sort_by_removal<'a>(
     pods: &[(&'a Key, &'a Arc<Value>)],
 ) -> Vec<(&'a Key, &'a Arc<Value>)> {
     let mut sorted = pods.to_vec();
-    let rank = |pod: &Value| {
+    sorted.sort_by_key(|(_, pod)| {
         let scheduled = !text(pod, "spec.nodeName").is_empty();
         (
             scheduled,
             text(pod, "status.phase") == "Running",
             is_ready(pod),
             deletion_cost(pod),
-        )
-    };
-    sorted.sort_by_key(|(_, pod)| {
-        (
-            rank(pod),
             std::cmp::Reverse(text(pod, "metadata.creationTimestamp").to_owned()),
         )
     });

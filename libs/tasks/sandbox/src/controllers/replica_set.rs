@@ -52,7 +52,9 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &Memory) 
             status.as_object_mut().expect("it is one").remove(field);
         }
     }
-    if let Some(reason) = memory.refused.get(key).filter(|_| missing > 0) {
+    if missing > 0
+        && let Some(reason) = memory.refused.get(key)
+    {
         status["conditions"] = json!([new_condition(
             object,
             FAILURE_CONDITION,

@@ -173,9 +173,8 @@ fn update_status(
     revision: &str,
 ) {
     let count = |fits: &dyn Fn(&Member) -> bool| members.iter().filter(|m| fits(m)).count();
-    let current = |m: &Member| at(m.pod, "metadata.labels")[REVISION_LABEL] == revision;
     let ready = count(&|m| pods::is_ready(m.pod));
-    let updated = count(&current);
+    let updated = count(&|m| at(m.pod, "metadata.labels")[REVISION_LABEL] == revision);
     let wanted = int(object, "spec.replicas", 1);
     let done = i64::try_from(updated).is_ok_and(|u| u == wanted) && updated == members.len();
     let recorded = text(object, "status.currentRevision");

@@ -64,11 +64,14 @@ pub(super) async fn select_objects(
     let selected = cluster.read_durable(|store| {
         let version = token.as_ref().map_or(store.version(), |t| t.version);
         let exact = request.query.get("resourceVersionMatch") == Some("Exact");
-        let version = request
-            .query
-            .get_number("resourceVersion")
-            .filter(|_| exact)
-            .unwrap_or(version);
+        let version = if exact {
+            request
+                .query
+                .get_number("resourceVersion")
+                .unwrap_or(version)
+        } else {
+            version
+        };
         let scope = (request.target.resource, request.target.namespace.as_str());
         let mut found = objects_at_version(store, scope, &selection, version)?;
         if let Some(token) = &token {
@@ -79,7 +82,9 @@ pub(super) async fn select_objects(
         let rest = found.len().saturating_sub(limit);
         found.truncate(limit);
         let mut metadata = json!({"resourceVersion": version.to_string()});
-        if let Some((last, _)) = found.last().filter(|_| rest > 0) {
+        if rest > 0
+            && let Some((last, _)) = found.last()
+        {
             metadata["continue"] = ContinueToken::new(version, last).encode().into();
             metadata["remainingItemCount"] = rest.into();
         }
@@ -133,14 +138,11 @@ pub(super) fn objects_at_version(
     }
     let mut objects: BTreeMap<Key, Arc<Value>> =
         store.list(resource, namespace).map(clone_entry).collect();
-    let is_listed = |key: &Key| {
-        key.resource == resource.index() && (namespace.is_empty() || &*key.namespace == namespace)
-    };
-    for change in store
-        .changes_after(version)
-        .rev()
-        .filter(|change| is_listed(&change.key))
-    {
+    let changes = store.changes_after(version).rev().filter(|change| {
+        change.key.resource == resource.index()
+            && (namespace.is_empty() || &*change.key.namespace == namespace)
+    });
+    for change in changes {
         match &change.before {
             Some(before) => objects.insert(change.key.clone(), before.clone()),
             None => objects.remove(&change.key),
@@ -173,15 +175,16 @@ impl ContinueToken {
     }
 
     fn decode(text: &str) -> Result<Self, Failure> {
-        let read = || {
-            let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
-            let (version, namespace, name) = serde_json::from_slice(&bytes).ok()?;
-            Some(Self {
-                version,
-                namespace,
-                name,
-            })
-        };
-        read().ok_or_else(|| Failure::bad_request("continue key is not valid"))
+        Self::parse(text).ok_or_else(|| Failure::bad_request("continue key is not valid"))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
+        let (version, namespace, name) = serde_json::from_slice(&bytes).ok()?;
+        Some(Self {
+            version,
+            namespace,
+            name,
+        })
     }
 }

@@ -25,10 +25,9 @@ pub(super) fn answer_log(
     target: &Target,
     query: &Query,
 ) -> Result<Response<ResponseBody>, Failure> {
-    let missing = || Failure::not_found(target.resource, &target.name);
     let pod = cluster
         .read_store(|store| store.get(&target.key()).cloned())
-        .ok_or_else(missing)?;
+        .ok_or_else(|| Failure::not_found(target.resource, &target.name))?;
     if target.resource.id != Kind::Pod {
         return Err(Failure::no_such_path());
     }
@@ -130,9 +129,10 @@ impl LogStream {
                 // Each line has a different time, as on a real cluster.
                 let times = (0..).map(|number| start + SignedDuration::from_nanos(number));
                 let new = lines.iter().zip(times).skip(self.sent);
-                let new: String = match self.has_timestamps {
-                    true => new.map(|(line, time)| format!("{time} {line}\n")).collect(),
-                    false => new.map(|(line, _)| format!("{line}\n")).collect(),
+                let new: String = if self.has_timestamps {
+                    new.map(|(line, time)| format!("{time} {line}\n")).collect()
+                } else {
+                    new.map(|(line, _)| format!("{line}\n")).collect()
                 };
                 self.sent = lines.len().max(self.sent);
                 return (new, has_ended);
@@ -159,10 +159,11 @@ fn find_container<'a, const N: usize>(
     lists: [&str; N],
     container: &str,
 ) -> Option<&'a Value> {
-    let named = |c: &&Value| text(c, "name") == container;
-    lists
-        .into_iter()
-        .find_map(|list| items(pod, &format!("{part}.{list}")).iter().find(named))
+    lists.into_iter().find_map(|list| {
+        items(pod, &format!("{part}.{list}"))
+            .iter()
+            .find(|c| text(c, "name") == container)
+    })
 }
 
 /// Returns the time at which a container started.
@@ -174,8 +175,10 @@ fn start_time(pod: &Value, container: &str) -> Timestamp {
         container,
     );
     let states = ["state.running", "state.terminated", "lastState.terminated"];
-    let time = |state: &str| text(status?, &format!("{state}.startedAt")).parse().ok();
-    states.into_iter().find_map(time).unwrap_or_default()
+    states
+        .into_iter()
+        .find_map(|state| text(status?, &format!("{state}.startedAt")).parse().ok())
+        .unwrap_or_default()
 }
 
 /// Returns the simulated output of a container; empty before it started.

@@ -113,10 +113,11 @@ fn parse_object_path(
             Err(Failure::no_such_path())
         }
         None => {
-            let resource = rest
-                .get(1)
-                .filter(|_| *plural == "namespaces")
-                .unwrap_or(plural);
+            let resource = if *plural == "namespaces" {
+                rest.get(1).unwrap_or(plural)
+            } else {
+                plural
+            };
             Err(Failure::not_simulated(&format!(
                 "the resource {resource} of {group}/{version}"
             )))

@@ -114,7 +114,7 @@ impl FieldSet {
 
     /// Adds every field of the schema that contains a member.
     pub(crate) fn with_named_fields(&self, rule: MergeRule) -> Self {
-        let widen = |(key, entry): (&String, &SetNode)| {
+        let widened = self.0.iter().map(|(key, entry)| {
             let name = key.strip_prefix("f:");
             let child = name.map_or_else(|| rule.item(), |name| rule.field(name));
             let member = entry.member
@@ -126,8 +126,8 @@ impl FieldSet {
                     below: entry.below.with_named_fields(child),
                 },
             )
-        };
-        Self(self.0.iter().map(widen).collect())
+        });
+        Self(widened.collect())
     }
 
     /// Returns every path, formatted as in the API server's messages.

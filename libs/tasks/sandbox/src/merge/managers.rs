@@ -137,15 +137,14 @@ impl Managers {
     /// Returns the value of `metadata.managedFields`.
     pub(crate) fn to_json(&self) -> Value {
         let mut sorted: Vec<&ManagerEntry> = self.0.iter().collect();
-        let key = |e: &ManagerEntry| {
+        sorted.sort_by_key(|e| {
             (
                 !e.apply,
                 e.time.clone().unwrap_or_default(),
                 e.manager.clone(),
                 e.subresource.clone(),
             )
-        };
-        sorted.sort_by_key(|e| key(e));
+        });
         Value::Array(sorted.into_iter().map(ManagerEntry::to_json).collect())
     }
 
@@ -225,8 +224,10 @@ impl Managers {
     ) -> Result<Comparison, Failure> {
         let comparison = compare(rule, old, new).map(|set| ownable_fields(&entry.subresource, set));
         let changed = comparison.modified.union(&comparison.added);
-        let others = || self.0.iter().filter(|e| !e.is_same_manager(entry));
-        let conflicts: Vec<(&ManagerEntry, FieldSet)> = others()
+        let conflicts: Vec<(&ManagerEntry, FieldSet)> = self
+            .0
+            .iter()
+            .filter(|e| !e.is_same_manager(entry))
             .map(|e| (e, e.fields.intersection(&changed)))
             .filter(|(_, set)| !set.is_empty())
             .collect();

@@ -116,15 +116,20 @@ fn keyed_element(
     let Some(fields) = item.as_object() else {
         return Err("associative list with keys may not have non-map elements".to_owned());
     };
-    let default = |key: &String| {
-        schema
-            .referenced_type()
-            .and_then(|t| t.fields.get(key))
-            .and_then(|f| f.default.as_ref())
-    };
     let mut found: Vec<(&String, &Value)> = keys
         .iter()
-        .filter_map(|key| Some((key, fields.get(key).or_else(|| default(key))?)))
+        .filter_map(|key| {
+            let value = match fields.get(key) {
+                Some(value) => value,
+                None => schema
+                    .referenced_type()?
+                    .fields
+                    .get(key)?
+                    .default
+                    .as_ref()?,
+            };
+            Some((key, value))
+        })
         .collect();
     if found.is_empty() {
         let keys = keys

@@ -64,15 +64,14 @@ fn push_resource(added: &mut Vec<&'static Resource>, resource: Resource) -> &'st
 
 /// Returns the first resource that matches, among all that any sandbox has served.
 pub(crate) fn find_any(matches: impl Fn(&Resource) -> bool) -> Option<&'static Resource> {
-    let find_added = || {
+    RESOURCES.iter().find(|r| matches(r)).or_else(|| {
         ADDED
             .read()
             .unwrap_or_else(PoisonError::into_inner)
             .iter()
             .copied()
             .find(|r| matches(r))
-    };
-    RESOURCES.iter().find(|r| matches(r)).or_else(find_added)
+    })
 }
 
 /// Returns the resources that need no definition.

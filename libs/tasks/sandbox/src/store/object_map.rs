@@ -54,9 +54,10 @@ impl ObjectMap {
 
     /// Returns the archive if it has objects of this resource.
     fn archive_of(&self, resource: &Resource) -> Option<&dyn Archive> {
-        self.archive
-            .as_deref()
-            .filter(|_| archive::is_archived(resource))
+        if !archive::is_archived(resource) {
+            return None;
+        }
+        self.archive.as_deref()
     }
 
     pub(super) fn get(&self, key: &Key) -> Option<&Arc<Value>> {
@@ -68,13 +69,13 @@ impl ObjectMap {
             return Some((key, resident.object.as_ref()?));
         }
         let archive = self.archive_of(key.resource())?;
-        let read =
-            || parse_object(&expect_read(archive.read_object(&key.to_text()))?).map(Arc::new);
         let object = self
             .reads
             .borrow_mut()
             .entry(key.clone())
-            .or_insert_with(read)
+            .or_insert_with(|| {
+                parse_object(&expect_read(archive.read_object(&key.to_text()))?).map(Arc::new)
+            })
             .clone()?;
         Some(self.keep_copy(key.clone(), object))
     }
@@ -180,14 +181,14 @@ impl ObjectMap {
             .is_some_and(|(version, _)| *version <= durable)
         {
             let (version, key) = self.leaving.pop_front()?;
-            let is_evicted = |stored: &Resident| {
+            let is_evicted = self.resident.get(&key).is_some_and(|stored| {
                 stored.version == version
                     && !stored
                         .object
                         .as_ref()
                         .is_some_and(|object| is_deeper(object, MAX_ARCHIVED_DEPTH))
-            };
-            if self.resident.get(&key).is_some_and(is_evicted) {
+            });
+            if is_evicted {
                 let evicted = self.resident.remove(&key)?;
                 return Some((key, evicted.object));
             }

@@ -59,8 +59,11 @@ fn check_label(field: &str, key: &str, value: &Value, causes: &mut Vec<Cause>) {
 fn is_word(text: &str) -> bool {
     let edge = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
     let bytes = text.as_bytes();
-    let inner = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
-    edge(bytes.first()) && edge(bytes.last()) && bytes.iter().all(inner)
+    edge(bytes.first())
+        && edge(bytes.last())
+        && bytes
+            .iter()
+            .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
 }
 
 /// Returns true for the key of a label or annotation: a word, optionally after a domain and `/`.

@@ -80,11 +80,11 @@ fn check_struct(ty: &'static TypeSchema, value: &Value, path: &str) -> Result<()
             Err(format!("{path}: expected map, got {}", format_value(value)))
         };
     };
-    let typed = |(name, child): (&String, &Value)| match ty.fields.get(name) {
-        Some(schema) => check_value(schema, child, &format!("{path}.{name}")),
-        None => Ok(()),
-    };
-    map.iter().try_for_each(typed)
+    map.iter()
+        .try_for_each(|(name, child)| match ty.fields.get(name) {
+            Some(schema) => check_value(schema, child, &format!("{path}.{name}")),
+            None => Ok(()),
+        })
 }
 
 fn check_value(schema: &'static ValueSchema, value: &Value, path: &str) -> Result<(), String> {
@@ -134,16 +134,19 @@ pub(crate) fn check_base64(object: &Value) -> Result<(), String> {
             .flatten()
     };
     // Only a Secret's `data` is encoded, not a ConfigMap's.
-    let is_secret = object["kind"] == "Secret";
-    let bytes = entries("binaryData").chain(entries("data").filter(|_| is_secret));
-    let wrong = |v: &Value| {
-        v.as_str()
-            .is_some_and(|v| STANDARD.decode(v.replace(['\n', '\r'], "")).is_err())
-    };
-    match bytes.filter(|(_, v)| wrong(v)).count() {
-        0 => Ok(()),
-        _ => Err("error decoding from json: illegal base64 data".to_owned()),
+    let mut encoded: Vec<_> = entries("binaryData").collect();
+    if object["kind"] == "Secret" {
+        encoded.extend(entries("data"));
     }
+
+    for (_, value) in encoded {
+        if let Some(text) = value.as_str()
+            && STANDARD.decode(text.replace(['\n', '\r'], "")).is_err()
+        {
+            return Err("error decoding from json: illegal base64 data".to_owned());
+        }
+    }
+    Ok(())
 }
 
 fn check_items(schema: &'static ValueSchema, value: &Value, path: &str) -> Result<(), String> {
@@ -181,8 +184,10 @@ pub(super) fn check_required(resource: &Resource, object: &Value, causes: &mut V
                 format!("{path}.{name}")
             }
         };
-        let absent = |v: Option<&Value>| v.is_none_or(|v| v.is_null() || v == "");
-        let missing = ty.required.iter().filter(|name| absent(value.get(*name)));
+        let missing = ty
+            .required
+            .iter()
+            .filter(|name| is_absent(value.get(*name)));
         causes.extend(
             missing
                 .filter(|name| !MAY_BE_EMPTY.contains(&name.as_str()))
@@ -195,6 +200,10 @@ pub(super) fn check_required(resource: &Resource, object: &Value, causes: &mut V
         }
         check_union(ty, value, path, causes);
     });
+}
+
+fn is_absent(value: Option<&Value>) -> bool {
+    value.is_none_or(|v| v.is_null() || v == "")
 }
 
 /// Reports a value that is not among those allowed, or out of range.

@@ -117,9 +117,11 @@ fn progressing_condition(
     };
     let has_changed = last_reason == PAUSED
         || without_conditions(at(deployment, "status")) != without_conditions(new_status);
-    let last_change = last
-        .and_then(|c| parse_time(c, "lastUpdateTime"))
-        .filter(|_| !has_changed);
+    let last_change = if has_changed {
+        None
+    } else {
+        last.and_then(|c| parse_time(c, "lastUpdateTime"))
+    };
     let time_limit =
         SignedDuration::from_secs(int(deployment, "spec.progressDeadlineSeconds", 600));
     let deadline = last_change.unwrap_or(view.now()) + time_limit;
@@ -158,11 +160,12 @@ fn progressing_condition(
         (reason, &message),
         view.now(),
     );
-    let kept = last.filter(|_| last_reason == reason && !has_changed);
-    let updated = kept.map_or_else(
-        || format_time(view.now()),
-        |last| text(last, "lastUpdateTime").to_owned(),
-    );
+    let updated = match last {
+        Some(last) if last_reason == reason && !has_changed => {
+            text(last, "lastUpdateTime").to_owned()
+        }
+        _ => format_time(view.now()),
+    };
     condition["lastUpdateTime"] = updated.into();
     condition
 }

@@ -220,9 +220,10 @@ fn outcome_selector(outcomes: &[Outcome]) -> Option<String> {
             .map(|o| annotation_value(*o))
             .collect()
     };
-    Some(match outcomes.contains(&Outcome::Normal) {
-        true => format_expression(&key, "NotIn", &words(ANY_OUTCOME, false)),
-        false => format_expression(&key, "In", &words(ANY_OUTCOME, true)),
+    Some(if outcomes.contains(&Outcome::Normal) {
+        format_expression(&key, "NotIn", &words(ANY_OUTCOME, false))
+    } else {
+        format_expression(&key, "In", &words(ANY_OUTCOME, true))
     })
 }
 
@@ -237,19 +238,17 @@ fn format_expression(key: &str, operator: &str, values: &[&str]) -> String {
 }
 
 fn format_delay(stage: &Stage) -> String {
-    let annotation = |name| {
-        format!("    durationFrom: {{expressionFrom: '.metadata.annotations[\"{name}\"]'}}\n")
-    };
     match stage.delay {
         Delay::Between(0, 0) | Delay::BackOff => String::new(),
         Delay::Between(min, max) => {
             format!("  delay: {{durationMilliseconds: {min}, jitterDurationMilliseconds: {max}}}\n")
         }
         Delay::RunFor(default) => {
-            format!(
-                "  delay:\n    durationMilliseconds: {default}\n{}",
-                annotation(names::RUN_FOR)
-            )
+            let name = names::RUN_FOR;
+            let annotation = format!(
+                "    durationFrom: {{expressionFrom: '.metadata.annotations[\"{name}\"]'}}\n"
+            );
+            format!("  delay:\n    durationMilliseconds: {default}\n{annotation}")
         }
     }
 }
@@ -260,7 +259,6 @@ fn format_next(stage: &Stage, outcomes: &[Outcome]) -> String {
     } else {
         ("1", "Error")
     };
-    let crashed = || CRASHED.replace("@CODE", code).replace("@REASON", reason);
     match stage.effect {
         Effect::Gone | Effect::Bound => GONE.to_owned(),
         Effect::Unschedulable => UNSCHEDULABLE.to_owned(),
@@ -271,7 +269,7 @@ fn format_next(stage: &Stage, outcomes: &[Outcome]) -> String {
         Effect::Crashed => format_status(
             false,
             "{{ if $never }}0{{ else }}1{{ end }}",
-            &crashed(),
+            &CRASHED.replace("@CODE", code).replace("@REASON", reason),
             "",
             "{{ if $never }}Failed{{ else }}Running{{ end }}",
         ),

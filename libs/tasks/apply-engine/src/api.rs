@@ -195,6 +195,7 @@ impl Api {
                 }
             }
         }
+
         unreachable!("the loop ends by return only")
     }
 
@@ -252,12 +253,14 @@ impl Api {
         if self.send_until.has_passed() {
             return Err(AttemptFailure::Final(Error::LeaseEnds));
         }
+
         let started = Instant::now();
         let request = self.build_request(call).map_err(AttemptFailure::Final)?;
         let sent =
             tokio::time::timeout(self.limits.request_timeout, self.receive_response(request)).await;
         metrics::histogram!("marea_cluster_request_duration_seconds", "verb" => call.verb())
             .record(started.elapsed().as_secs_f64());
+
         let received = sent.unwrap_or_else(|_| Err("no response within the time-out".to_owned()));
         let (status, response) = received.map_err(|text| {
             let maybe_applied = !text.contains(CONNECT_ERROR);
@@ -267,6 +270,7 @@ impl Api {
                 text,
             })
         })?;
+
         if status.is_success() {
             return Ok(response);
         }
@@ -275,6 +279,7 @@ impl Api {
         if !refusal.is_temporary() {
             return Err(AttemptFailure::Final(Error::Refused(Box::new(refusal))));
         }
+
         Err(AttemptFailure::Temporary(TemporaryFailure {
             maybe_applied: status.is_server_error() && !refusal.is_webhook_failure(),
             wait: refusal.requested_pause(),
@@ -294,6 +299,7 @@ impl Api {
             .map(call::warning_text)
             .collect();
         let retry_after = retry_after(&response);
+
         let body = response
             .into_body()
             .collect()
@@ -308,6 +314,7 @@ impl Api {
                 "the response is not a Kubernetes object; it may be the page of a proxy".to_owned(),
             );
         }
+
         Ok((
             status,
             ApiResponse {
@@ -355,6 +362,7 @@ pub(crate) async fn open_stream(
     if response.status().is_success() {
         return Ok(response.into_body());
     }
+
     let status = response.status().as_u16();
     let retry_after = retry_after(&response);
     let body = response

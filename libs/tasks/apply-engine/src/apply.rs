@@ -185,21 +185,25 @@ impl Applier {
             .await?;
         self.succession
             .complete_objects(&mut pairs, &self.rules, &self.cluster.task);
+
         let mut problems = fair_share::find_queue_problems(self.queue.as_deref(), &pairs);
         problems.extend(find_hidden_values(&pairs));
         if !problems.is_empty() {
             return Err(StepError::Failed(problems));
         }
+
         self.owners
             .check_owners(&mut pairs, rendered.cluster_wide)
             .await?;
         mark_new_definitions(&mut pairs);
+
         let mut losses = generated_values::find_replaced_values(&pairs);
         losses.extend(Box::pin(find_moved_passwords(&self.cluster, &pairs)).await?);
         losses.extend(Box::pin(find_needed_keys(&self.cluster, &pairs)).await?);
         if !losses.is_empty() {
             return Err(StepError::Failed(losses));
         }
+
         let predecessors = jobs::Predecessors {
             cluster: &self.cluster,
             parents: &self.parents,
@@ -290,6 +294,7 @@ impl Applier {
             ..
         } = writes;
         let manager = self.cluster.task.manager();
+
         for (desired, written) in completed {
             let Some(task_namespace) = task_namespaces.get_mut(&desired.object.namespace) else {
                 continue;
@@ -300,6 +305,7 @@ impl Applier {
                     job.clone(),
                 );
             }
+
             if !desired.kind.is_namespaced {
                 continue;
             }
@@ -316,6 +322,7 @@ impl Applier {
                     .record_job(&desired.object.name, live);
             }
         }
+
         for (namespace, task_namespace) in task_namespaces
             .iter_mut()
             .filter(|(namespace, _)| !namespace.is_empty())
@@ -329,6 +336,7 @@ impl Applier {
             self.job_ends
                 .record_deleted_jobs(gone, &mut task_namespace.records)
                 .await?;
+
             let unconfirmed = |name: &str| {
                 unconfirmed
                     .iter()
@@ -339,6 +347,7 @@ impl Applier {
                 .save_records(&task_namespace.parent, &task_namespace.records)
                 .await?;
         }
+
         Ok(())
     }
 }

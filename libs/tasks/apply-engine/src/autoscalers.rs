@@ -36,6 +36,7 @@ pub(crate) async fn find_autoscalers(
         if !replicas::needs_autoscaler(desired, live.as_ref(), &manager) {
             continue;
         }
+
         let namespace = &desired.object.namespace;
         if !found.contains_key(namespace) {
             found.insert(
@@ -43,6 +44,7 @@ pub(crate) async fn find_autoscalers(
                 find_scaled_workloads(cluster, namespace, pruned).await?,
             );
         }
+
         desired.autoscaler = match &found[namespace] {
             None => Autoscaler::Unknown,
             Some(all)
@@ -53,6 +55,7 @@ pub(crate) async fn find_autoscalers(
             Some(_) => Autoscaler::None,
         };
     }
+
     Ok(())
 }
 
@@ -67,6 +70,7 @@ async fn find_scaled_workloads(
     let Some(mut scaled) = list_workloads_scaled_by(cluster, kind, namespace, pruned).await? else {
         return Ok(None);
     };
+
     // Every account may read which APIs exist.
     let keda_api = format!("/apis/{}", keda_kind.api_version());
     if cluster
@@ -80,6 +84,7 @@ async fn find_scaled_workloads(
         };
         scaled.extend(scaled_by_keda);
     }
+
     Ok(Some(scaled))
 }
 
@@ -103,6 +108,7 @@ async fn list_workloads_scaled_by(
         }
         Err(error) => return Err(error),
     };
+
     let remaining = view::list(&list, "/items").iter().filter(|autoscaler| {
         !is_pruned(autoscaler, kind, namespace, pruned)
             && !view::is_terminating(autoscaler)

@@ -74,6 +74,7 @@ impl Checker {
         self.job_end_finder
             .find_job_ends(&all, &live, &mut task_namespaces, job_ends)
             .await?;
+
         let mut pairs = pair_with_live(all, live);
         let mut emptied = self.succession.take_emptied(&mut pairs);
         // An apply leaves those alone that a prune will keep.
@@ -84,6 +85,7 @@ impl Checker {
         });
         self.succession
             .complete_objects(&mut pairs, &self.rules, &self.cluster.task);
+
         let pods = self.pods.read_pods(&pairs, &task_namespaces).await?;
         let mut observation = observe(
             &mut pairs,
@@ -94,12 +96,14 @@ impl Checker {
         );
         observation.resource_version = observation.resource_version.max(version);
         observation.jobs_version = jobs_version;
+
         mark_empty_services(&self.cluster, &pairs, &mut observation).await?;
         mark_failed_schedules(&self.cluster, &pairs, &mut observation).await?;
         if self.finds_edits {
             mark_expiring_certificates(&pairs, &mut observation, self.cluster.now());
             mark_edits(&pairs, &mut observation.objects, &manager);
         }
+
         Ok(observation)
     }
 
@@ -114,6 +118,7 @@ impl Checker {
         if task_namespaces.is_empty() {
             return Ok(None);
         }
+
         let mut pairs = pair_with_live(all, live);
         self.succession
             .complete_objects(&mut pairs, &self.rules, &self.cluster.task);
@@ -142,6 +147,7 @@ impl Checker {
                 async move { list.await.map(|listed| (kind.id, listed)) }
             }));
         }
+
         let listed = try_join_all(lists).await?;
         let version = listed
             .iter()
@@ -155,6 +161,7 @@ impl Checker {
             .map(|(_, l)| l.version)
             .min();
         let live = listed.into_iter().flat_map(|(_, l)| l.items).collect();
+
         Ok(TaskObjects {
             live,
             version,

@@ -21,6 +21,7 @@ pub(crate) fn explain_refusal(desired: &DesiredObject, live: Option<&Value>) -> 
         "delete the StatefulSet but not its pods (`kubectl delete statefulset {name} -n {namespace} --cascade=orphan`) \
          and apply again"
     );
+
     let (field, message) = match differs {
         Some(Difference { field, size: Some((from, to)) }) => {
             let claims = format!("a StatefulSet cannot change the size of existing claims (from {from} to {to})");
@@ -49,6 +50,7 @@ pub(crate) fn explain_refusal(desired: &DesiredObject, live: Option<&Value>) -> 
             ),
         ),
     };
+
     Problem::error("immutable_field", message).at(field)
 }
 
@@ -69,6 +71,7 @@ fn first_difference(live: &Value, new: &Value) -> Option<Difference> {
                 size: None,
             });
         };
+
         let size = |claim: &Value| claim.pointer("/spec/resources/requests/storage").map(text);
         if let (Some(from), Some(to)) = (size(before), size(template))
             && Quantity::parse(&from) != Quantity::parse(&to)
@@ -79,16 +82,19 @@ fn first_difference(live: &Value, new: &Value) -> Option<Difference> {
                 size: Some((from, to)),
             });
         }
+
         if let Some(field) = first_changed_field(&path, before, template) {
             return Some(Difference { field, size: None });
         }
     }
+
     if old.len() > templates.len() {
         return Some(Difference {
             field: "spec.volumeClaimTemplates".to_owned(),
             size: None,
         });
     }
+
     let fixed = IMMUTABLE_FIELDS
         .iter()
         .find_map(|key| first_changed_field(&format!("spec.{key}"), &live[*key], new.get(*key)?));

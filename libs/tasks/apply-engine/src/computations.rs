@@ -39,6 +39,7 @@ pub(crate) fn allow_waiting(pairs: &[ObjectPair], assessments: &mut [Assessment]
     if !pairs.iter().any(|(desired, _)| is_worker(desired)) {
         return;
     }
+
     let mut jobs = pairs
         .iter()
         .zip(&*assessments)
@@ -51,6 +52,7 @@ pub(crate) fn allow_waiting(pairs: &[ObjectPair], assessments: &mut [Assessment]
                 .as_ref()
                 .is_some_and(|live| view::int(live, "/status/readyReplicas") > 0)
     });
+
     for ((desired, _), assessment) in pairs.iter().zip(assessments) {
         if is_complete && has_runners && (is_runner(desired) || is_rule(desired)) {
             *assessment = Assessment::new(Phase::Current, "", String::new());
@@ -83,6 +85,7 @@ pub(crate) async fn stop_computation(
     let Some(worker) = all.iter().find(|desired| is_worker(desired)) else {
         return Ok(());
     };
+
     let namespace = &worker.object.namespace;
     let mut pods = cluster.list_pods([namespace.clone()].into()).await?;
     pods.retain(|pod| view::text(pod, "/status/phase") != "Pending" && !view::is_terminating(pod));
@@ -91,6 +94,7 @@ pub(crate) async fn stop_computation(
         .list(job_kind, namespace.clone(), Accept::Object)
         .await?
         .items;
+
     for job in jobs.iter().filter(|job| view::job_result(job).is_none()) {
         stop_job(cluster, job, &pods).await?;
     }
@@ -168,6 +172,7 @@ async fn delete_workers(
         else {
             continue;
         };
+
         if let Some(keeper) = keeper {
             for pod in pods.iter().filter(|pod| health::belongs_to(pod, live)) {
                 cluster.patch_live(pod, "stop", &hand_over(keeper)).await?;
@@ -177,6 +182,7 @@ async fn delete_workers(
             cluster.delete_live(desired.kind, live).await?;
         }
     }
+
     Ok(())
 }
 

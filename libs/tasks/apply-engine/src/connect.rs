@@ -116,6 +116,7 @@ async fn load_settings(source: &Source) -> Result<ClusterSettings, Error> {
                 None => Kubeconfig::read(),
                 Some(path) => Kubeconfig::read_from(path),
             };
+
             let context = read_context(file, context.clone())
                 .await
                 .map_err(|e| Error(explain(&e, path.as_deref())))?;

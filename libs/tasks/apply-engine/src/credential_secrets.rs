@@ -73,6 +73,7 @@ impl CredentialSecrets {
         let Some(credentials) = &self.credentials else {
             return Ok(());
         };
+
         let name = credentials_secret_name(self.cluster.task.key.id);
         let namespaces = find_namespaces(pairs.iter().map(|(desired, _)| desired), &name);
         let secrets = namespaces.into_iter().map(|namespace| {
@@ -82,6 +83,7 @@ impl CredentialSecrets {
                 &owner_reference(&task_namespaces[namespace].parent),
             )
         });
+
         try_join_all(secrets.map(async |secret| self.write_secret(&secret).await))
             .await
             .map(drop)

@@ -232,6 +232,7 @@ async fn release_object(
     let path = desired.path();
     let to_step_error = |error| object_error(&desired, error);
     let mut live = Some(object.clone());
+
     for attempt in 0.. {
         let Some(patch) = live
             .as_ref()
@@ -239,6 +240,7 @@ async fn release_object(
         else {
             break;
         };
+
         let call =
             Call::merge_patch(&path, &manager, WriteMode::Persist, &patch).returning_metadata();
         match cluster.api.send(&call).await {
@@ -252,11 +254,13 @@ async fn release_object(
             Err(error) if !error.is_not_found() => return Err(to_step_error(error)),
             _ => break,
         }
+
         live = cluster
             .get_object(&path, Accept::Metadata)
             .await
             .map_err(to_step_error)?;
     }
+
     Ok(())
 }
 
@@ -379,10 +383,12 @@ fn explain_remaining(object: &Value, pods: &[Value]) -> String {
             .collect::<Vec<_>>()
             .join(", ")
     };
+
     let own = finalizers_of(object);
     if !own.is_empty() {
         return format!("waits for the finalizer {own}, which its controller must remove");
     }
+
     let blocking = pods
         .iter()
         .find(|pod| crate::health::belongs_to(pod, object) && view::controller(pod).is_some());

@@ -92,6 +92,7 @@ pub(crate) fn hold_back(
             ready.mark_ready(&desired.object);
         }
     }
+
     for (desired, live, assessment) in held {
         let unready = ready.find_unready(desired);
         if !unready.is_empty() {
@@ -103,10 +104,12 @@ pub(crate) fn hold_back(
             );
             continue;
         }
+
         if live.is_some() {
             *assessment = Assessment::new(Phase::Unbounded, WAITING, "is about to be applied");
         }
         due.push(desired.object.clone());
     }
+
     due
 }

@@ -177,6 +177,7 @@ impl DesiredObject {
             Kind::NetworkPolicy => complete_policy_types(&mut manifest),
             _ => {}
         }
+
         Self {
             kind,
             object,

@@ -32,6 +32,7 @@ pub(crate) fn list_emptied_settings(
             find_reader(current, &setting.object, |is_optional| !is_optional).is_some();
         is_named && !is_required && can_be_emptied(&setting.manifest)
     });
+
     for DesiredObject { manifest, .. } in &mut dropped {
         manifest
             .as_object_mut()
@@ -40,6 +41,7 @@ pub(crate) fn list_emptied_settings(
             annotations.remove(annotations::DEPENDS_ON);
         }
     }
+
     dropped
 }
 
@@ -50,6 +52,7 @@ pub(crate) async fn read_emptied_settings(
     emptied: Vec<DesiredObject>,
 ) -> Result<Vec<ObjectPair>, StepError> {
     let mut pairs = cluster.read_live_objects(emptied).await?;
+
     // A setting that a prune keeps for another object also keeps its values.
     let settings: Vec<_> = pairs
         .iter()
@@ -57,6 +60,7 @@ pub(crate) async fn read_emptied_settings(
         .collect();
     let needed = find_needed_objects(cluster, current, &settings).await?;
     pairs.retain(|(setting, _)| !needed.contains_key(&setting.object));
+
     pairs.retain(|(_, live)| {
         matches!(
             find_owner(live.as_ref(), &cluster.task),

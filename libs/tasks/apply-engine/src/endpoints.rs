@@ -40,6 +40,7 @@ pub(crate) async fn mark_empty_services(
             .list_selected(Kind::Pod.definition(), namespace, &shared)
             .await?;
         observation.resource_version = observation.resource_version.max(pods.version);
+
         for DoubtfulService {
             index,
             selector,
@@ -49,6 +50,7 @@ pub(crate) async fn mark_empty_services(
             if !is_idle {
                 observation.check_by(Some(cluster.now() + RECHECK_TIME));
             }
+
             if !pods.items.iter().any(|pod| {
                 has_ready_pod(pod) && selects_labels(selector, &pod["metadata"]["labels"])
             }) {
@@ -66,6 +68,7 @@ pub(crate) async fn mark_empty_services(
             }
         }
     }
+
     Ok(())
 }
 
@@ -85,6 +88,7 @@ fn find_doubtful_services<'a>(
         if observation.objects[index].health != Health::Healthy {
             continue;
         }
+
         let selector = &service["spec"]["selector"];
         let has_selector =
             selects_labels(selector, selector) && service["spec"]["type"] != "ExternalName";
@@ -100,6 +104,7 @@ fn find_doubtful_services<'a>(
         {
             continue;
         }
+
         if selected.is_empty() || observation.verdict == Verdict::Healthy {
             found
                 .entry(desired.object.namespace.as_str())
@@ -117,6 +122,7 @@ fn find_doubtful_services<'a>(
             follow_workloads(index, &workloads, observation);
         }
     }
+
     found
 }
 

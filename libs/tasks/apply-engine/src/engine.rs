@@ -123,6 +123,7 @@ impl Engine {
             .api
             .for_session(run_as, send_until, retry_time)
             .for_tenant(&task.key.tenant);
+
         Session {
             cluster: TaskApi {
                 api,

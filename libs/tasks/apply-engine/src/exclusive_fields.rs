@@ -34,6 +34,7 @@ pub(crate) fn stale_fields(
         .filter(|entry| entry["manager"] != manager)
         .map(|entry| &entry["fieldsV1"])
         .collect();
+
     let mut search = StaleFieldSearch {
         path: vec!["f:spec".to_owned()],
         stale: vec![],
@@ -79,6 +80,7 @@ impl StaleFieldSearch {
                             .push(self.path.iter().cloned().chain([field]).collect());
                     }
                 }
+
                 for (name, value) in manifest {
                     if let (Some(schema), Some(live)) = (kind.fields.get(name), live.get(name)) {
                         self.enter_field(format!("f:{name}"), schema, live, value, others);
@@ -133,6 +135,7 @@ fn excluded_fields(
     let mut excluded: Vec<String> = chosen
         .flat_map(|(.., fields)| fields.iter().map(ToString::to_string))
         .collect();
+
     if let Some(union) = &kind.union {
         excluded.extend(
             union

@@ -55,6 +55,7 @@ impl Explainer {
         let unhealthy = selected
             .iter()
             .filter(|(_, status)| status.health != Health::Healthy);
+
         let events = self
             .list_all_events(
                 unhealthy
@@ -63,6 +64,7 @@ impl Explainer {
             )
             .await;
         let events = group_by_object(&events);
+
         let pods = find_pods(
             &self.cluster,
             &selected
@@ -71,6 +73,7 @@ impl Explainer {
                 .collect::<Vec<_>>(),
         )
         .await?;
+
         let explained = selected
             .into_iter()
             .zip(pods)
@@ -123,6 +126,7 @@ fn select_objects(
         else {
             continue;
         };
+
         if status.health == Health::Healthy {
             if healthy_left == 0 || desired.kind.template.is_none() {
                 continue;
@@ -131,6 +135,7 @@ fn select_objects(
         }
         selected.push((desired, status.clone()));
     }
+
     selected
 }
 
@@ -162,6 +167,7 @@ fn newest_events(
     if desired.is_secret() {
         return vec![];
     }
+
     let ObjectRef {
         namespace,
         kind,
@@ -175,6 +181,7 @@ fn newest_events(
     let objects: BTreeSet<_> = pods
         .chain([[namespace.as_str(), kind.as_str(), name.as_str()]])
         .collect();
+
     let mut newest: Vec<&Value> = objects
         .iter()
         .filter_map(|object| events.get(object))
@@ -182,6 +189,7 @@ fn newest_events(
         .copied()
         .collect();
     newest.sort_by_key(|event| std::cmp::Reverse(view::resource_version(event)));
+
     newest
         .into_iter()
         .take(MAX_EVENTS)
@@ -206,6 +214,7 @@ fn summarize(objects: &[ObjectStatus], verdict: &Verdict) -> String {
         .filter(|object| object.health != Health::Healthy)
         .count()
         - waiting;
+
     match verdict {
         Verdict::Healthy if running > 0 => {
             format!(
@@ -242,6 +251,7 @@ fn summarize(objects: &[ObjectStatus], verdict: &Verdict) -> String {
 fn describe_pod(pod: &Value) -> PodStatus {
     let problem = health::find_pod_problem(pod);
     let owner = view::controller(pod);
+
     PodStatus {
         name: view::text(pod, "/metadata/name").to_owned(),
         owner: owner

@@ -63,6 +63,7 @@ pub(crate) fn add_labels(
         }
         _ => None,
     };
+
     // Kueue would start a Job that its owner has suspended.
     let Some(queued) = queued.filter(|queued| queued["spec"]["suspend"] != true) else {
         return;
@@ -73,6 +74,7 @@ pub(crate) fn add_labels(
         // The field belongs to Kueue now.
         spec.remove("suspend");
     }
+
     let labels = &mut queued["metadata"]["labels"];
     labels[QUEUE_LABEL] = queue.into();
     let priority =
@@ -105,6 +107,7 @@ pub(crate) fn is_coordinator(desired: &DesiredObject) -> bool {
     let amounts = containers.flat_map(|container| {
         ["requests", "limits"].map(|bound| container["resources"][bound].as_object())
     });
+
     desired.is_job()
         && !view::annotation(job, UPLOAD).is_empty()
         && has_coordinator(template)
@@ -149,6 +152,7 @@ fn find_queue_problem(desired: &DesiredObject) -> Option<Problem> {
         );
         return Some(Problem::error("reserved_annotation", message));
     }
+
     let owner = if desired.kind.id == Kind::CronJob {
         &manifest["spec"]["jobTemplate"]
     } else {
@@ -161,6 +165,7 @@ fn find_queue_problem(desired: &DesiredObject) -> Option<Problem> {
             "the queue of this cluster suspends and resumes Jobs; remove `suspend`",
         ));
     }
+
     let pod = if desired.kind.id == Kind::Pod {
         owner
     } else {

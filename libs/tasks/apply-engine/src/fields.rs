@@ -36,6 +36,7 @@ pub(crate) fn extract(fields: &Value, live: &Value) -> Value {
     let Some(members) = fields.as_object().filter(|members| !members.is_empty()) else {
         return live.clone();
     };
+
     match live {
         Value::Object(live) => Value::Object(
             members
@@ -142,6 +143,7 @@ pub(crate) fn remove_value(object: &mut Value, path: &[String]) {
     let Some((first, rest)) = path.split_first() else {
         return;
     };
+
     match (object, first.strip_prefix("f:")) {
         (Value::Object(fields), Some(name)) if rest.is_empty() => drop(fields.remove(name)),
         (Value::Object(fields), Some(name)) => fields

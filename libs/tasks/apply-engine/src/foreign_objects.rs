@@ -73,6 +73,7 @@ impl OwnerCheck {
                 foreign.extend(self.find_kept_claim(desired).await?);
                 continue;
             };
+
             let is_copy = |object| !view::label(object, COPY_LABEL).is_empty();
             if is_copy(&desired.manifest) && !is_copy(live) {
                 let text =
@@ -91,6 +92,7 @@ impl OwnerCheck {
                 desired.takeable_uid = obstacle
                     .is_none()
                     .then(|| view::text(live, "/metadata/uid").to_owned());
+
                 let code = if view::label(live, annotations::TASK).is_empty() {
                     "already_exists"
                 } else {
@@ -108,12 +110,14 @@ impl OwnerCheck {
                 };
                 foreign.extend(text.map(|text| desired.locate_problem(Problem::error(code, text))));
             }
+
             if view::is_terminating(live) {
                 terminating.push(
                     desired.locate_problem(Problem::error("terminating", "is still being deleted")),
                 );
             }
         }
+
         match (foreign.is_empty(), terminating.is_empty()) {
             (false, _) => Err(StepError::Failed(foreign)),
             (true, false) => Err(StepError::Later(terminating)),
@@ -189,6 +193,7 @@ impl OwnerCheck {
             "give this object another name"
         };
         let refuse = |owner: &str| Ok(Some(format!("belongs to {owner}: {remedy}")));
+
         if !["", self.cluster.task.key.tenant.as_str()]
             .contains(&view::label(live, annotations::TENANT))
         {
@@ -201,6 +206,7 @@ impl OwnerCheck {
                 view::text(controller, "/name")
             ));
         }
+
         match read_task_key(live) {
             Some(other) => self.find_live_task(other, &desired.object).await,
             None if is_part_of_marea(live) => refuse("the installation of Marea"),

@@ -65,6 +65,7 @@ pub(crate) fn assess_with(live: &Value, data: &PodData<'_>) -> Assessment {
             .filter(|pod| belongs_to(pod, live))
             .collect::<Vec<_>>()
     };
+
     if let Some(waiting) = workload::find_earlier_pods(live, &assessment, own) {
         return waiting;
     }
@@ -75,6 +76,7 @@ pub(crate) fn assess_with(live: &Value, data: &PodData<'_>) -> Assessment {
             assessment
         };
     }
+
     let own = own();
     let unready = own
         .iter()
@@ -87,6 +89,7 @@ pub(crate) fn assess_with(live: &Value, data: &PodData<'_>) -> Assessment {
             .min(),
         ..assessment
     };
+
     match workload::find_workload_problem(&own, live, data) {
         Some(problem) => problem.add_to(assessment),
         None => assessment,

@@ -60,6 +60,7 @@ pub(crate) fn decide(
             JobAction::Apply
         };
     };
+
     let uid = || view::text(live, "/metadata/uid").to_owned();
     let replace = || JobAction::Replace { uid: uid() };
     match (desired.has_spec_of(live), view::job_result(live)) {
@@ -114,6 +115,7 @@ fn find_last_run(
     let Some(live) = live.filter(|live| desired.has_spec_of(live)) else {
         return record.cloned();
     };
+
     let run = JobRecord::from_live(live);
     // 0.5.0 wrote no stamp, and may have begun this command.
     let created = view::time(live, "/metadata/creationTimestamp").unwrap_or_default();
@@ -195,6 +197,7 @@ pub(crate) fn describe_old_result(
     let run = keeps_result
         .then(|| find_last_run(desired, live, record))?
         .filter(|run| run.stamp != desired.stamp)?;
+
     let remedy = if desired.object.kind == "Job" {
         format!(
             "to run it again: `marea rerun {} {}`",
@@ -203,6 +206,7 @@ pub(crate) fn describe_old_result(
     } else {
         "to run it again, apply the files".to_owned()
     };
+
     let warning = match find_last_change(desired, numbers) {
         // Its error has the remedy.
         _ if run.missing_end.is_some() && !run.has_ever_succeeded() => {
@@ -228,6 +232,7 @@ pub(crate) fn describe_old_result(
         }
         _ => return None,
     };
+
     Some(desired.locate_problem(warning))
 }
 

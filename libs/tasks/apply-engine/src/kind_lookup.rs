@@ -205,6 +205,7 @@ fn define_kind(
     if let Some(text) = find_obstacle(name, resource, others) {
         return Err(text);
     }
+
     let api_versions = versions
         .iter()
         .map(|(api_version, _)| api_version.clone())
@@ -231,6 +232,7 @@ fn find_obstacle(name: &ResourceName, resource: &Value, others: &[ExtraKind]) ->
                 .to_owned(),
         );
     }
+
     let kind = view::text(resource, "/kind");
     let verbs = view::list(resource, "/verbs");
     if let Some(missing) = VERBS
@@ -241,6 +243,7 @@ fn find_obstacle(name: &ResourceName, resource: &Value, others: &[ExtraKind]) ->
             "cannot be applied, because the cluster does not support `{missing}` for it"
         ));
     }
+
     // Messages, dependencies and health rules identify an object by its kind and name, without the API group. So a
     // tenant cannot have two kinds with the same name.
     if let Some(known) = ALLOWED_KINDS
@@ -251,6 +254,7 @@ fn find_obstacle(name: &ResourceName, resource: &Value, others: &[ExtraKind]) ->
         let text = format!("has the kind {kind}, which every task may contain as `{api_version}`");
         return Some(format!("{text}; another kind cannot have this name"));
     }
+
     let other = others.iter().find(|other| other.kind == kind)?;
     Some(format!(
         "has the kind {kind}, like `{}`; a tenant can have only one of them",

@@ -32,6 +32,7 @@ impl Engine {
             SendDeadline::unlimited(),
             Duration::ZERO,
         );
+
         let mut left = Vec::new();
         for object in &kept.objects {
             let mut add = |state| {
@@ -49,6 +50,7 @@ impl Engine {
                 add(LeftState::Denied);
                 continue;
             };
+
             let path = object_path(kind, &object.namespace, &object.name);
             let live = match account.send(&Call::get(&path, &[], Accept::Metadata)).await {
                 Ok(response) => response.body,
@@ -63,6 +65,7 @@ impl Engine {
                 }
                 Err(error) => return Err(error.into()),
             };
+
             // The claims of a StatefulSet may lack the label.
             if !["", kept.tenant.as_str()].contains(&view::label(&live, annotations::TENANT)) {
                 continue;
@@ -74,6 +77,7 @@ impl Engine {
             } else {
                 LeftState::Kept
             });
+
             if deletes && !is_handed_over && !view::is_terminating(&live) {
                 let call = Call::delete(
                     &path,
@@ -89,6 +93,7 @@ impl Engine {
                 })?;
             }
         }
+
         Ok(left)
     }
 }

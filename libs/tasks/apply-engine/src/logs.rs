@@ -74,6 +74,7 @@ impl LogReader {
             .iter()
             .flat_map(|pod| LogSource::list(pod, &options.container))
             .collect();
+
         if sources.is_empty() {
             return Err(selection.explain_missing_logs(options));
         }
@@ -86,6 +87,7 @@ impl LogReader {
                 &pods,
             ));
         }
+
         let all = sources.len();
         let has_prefix = sources.len() > 1;
         let logs = sources
@@ -110,9 +112,11 @@ impl LogReader {
         } else {
             String::new()
         };
+
         let parts = open_log(self.cluster.api.clone(), call)
             .map(Some)
             .chain(stream::iter([None]));
+
         let lines = parts.scan(LineBuffer::default(), move |buffer, part| {
             let lines = match part {
                 Some(Ok(part)) => prefix_lines(&buffer.add(&part), &prefix),

@@ -109,6 +109,7 @@ impl ManualFields {
             if path == ["f:spec", "f:replicas"] {
                 continue;
             }
+
             let here = Versions {
                 owned: versions.owned.and_then(|owned| owned.get(member)),
                 wanted: versions
@@ -118,6 +119,7 @@ impl ManualFields {
                     .earlier
                     .and_then(|old| fields::find_member(old, member)),
             };
+
             let mut members = below
                 .as_object()
                 .into_iter()
@@ -128,6 +130,7 @@ impl ManualFields {
             let is_collection = COLLECTIONS.contains(&member.as_str())
                 || members.any(|name| !name.starts_with("f:"));
             let was_wanted = here.owned.is_some() || here.earlier.is_some();
+
             if !is_leaf && (here.wanted.is_some() || is_collection) {
                 self.visit(&path, below, &here);
             } else if here.wanted.is_some() || is_collection {
@@ -201,6 +204,7 @@ pub(crate) fn describe_additions(
     if desired.is_job() || is_never_updated(&desired.manifest) {
         return None;
     }
+
     let ManualFields { added, .. } = ManualFields::find(live, &desired.manifest, None, manager);
     let added = added.iter().filter(|path| {
         CONTENTS.contains(&path[0].as_str()) && !path.iter().any(|member| is_mark(member))
@@ -211,6 +215,7 @@ pub(crate) fn describe_additions(
     if names.is_empty() {
         return None;
     }
+
     let (named, others) = names.split_at(names.len().min(MAX_NAMED_FIELDS));
     let listed = shorten(&named.join(", "));
     let more = if others.is_empty() {

@@ -27,6 +27,7 @@ impl Engine {
         let account =
             self.api
                 .for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
+
         let mut states = vec![];
         for name in &tenant.namespaces {
             let path = format!("/api/v1/namespaces/{name}");
@@ -50,6 +51,7 @@ impl Engine {
                 // Marea has its permissions in each namespace, so it cannot see that one is missing.
                 Err(_) => Some("does not exist, or Marea has no permissions in it"),
             };
+
             let quotas = list_items(&account, &format!("{path}/resourcequotas"), &[])
                 .await?
                 .unwrap_or_default();
@@ -60,6 +62,7 @@ impl Engine {
                 .iter()
                 .flat_map(|quota| list_quota_uses(quota, &pods))
                 .collect();
+
             states.push(NamespaceState {
                 name: name.clone(),
                 uid,
@@ -67,6 +70,7 @@ impl Engine {
                 quotas,
             });
         }
+
         Ok(states)
     }
 }

@@ -137,11 +137,13 @@ impl ObjectWatch {
         if let Some(selector) = self.label_selector {
             query.insert(0, ("labelSelector", selector));
         }
+
         let call = Call::get(&self.path, &query, self.accept);
         let request = match &self.account {
             Some(account) => account.build_request(&call)?,
             None => call.to_request(),
         };
+
         let opened = open_stream(&self.client, request, self.limits.response_timeout).await;
         if let Some(refusal) = opened.as_ref().err().and_then(Error::refusal) {
             self.forget_if_expired(refusal.code.into());
@@ -165,12 +167,14 @@ impl ObjectWatch {
             let Some(mut event) = next? else {
                 return Ok(None);
             };
+
             let object = event.get_mut("object").map(Value::take).unwrap_or_default();
             let event_type = view::text(&event, "/type");
             if event_type == "ERROR" {
                 self.forget_if_expired(view::int(&object, "/code"));
                 return Err(Error::Later(view::text(&object, "/message").to_owned()));
             }
+
             let version = view::text(&object, "/metadata/resourceVersion");
             if !version.is_empty() {
                 self.version = Some(version.to_owned());

@@ -229,12 +229,14 @@ fn assess_with_pods(
         stable_time,
         now: pods.now,
     };
+
     let job = find_job_record(desired, task_namespaces);
     let assessment = match live {
         Some(live) => jobs::assess_earlier_success(desired, Some(live), job)
             .unwrap_or_else(|| assess_live(desired, live, |live| health::assess_with(live, &data))),
         None => assess_object(desired, None, job, &[]),
     };
+
     let is_explained = assessment.phase == Phase::Current
         || assessment.cause.is_some()
         || assessment.reason == REFUSED;
@@ -271,6 +273,7 @@ pub(crate) fn observe(
     let numbers = read_numbers(pairs.iter().chain(emptied));
     mark_outdated(pairs, &numbers, task_namespaces, manager);
     let pairs = &*pairs;
+
     let mut assessments: Vec<_> = pairs
         .iter()
         .map(|pair| assess_with_pods(pair, task_namespaces, pods))
@@ -279,6 +282,7 @@ pub(crate) fn observe(
     assess_outdated(pairs, &mut assessments, &mut due);
     allow_queueing(pairs, &mut assessments);
     allow_waiting(pairs, &mut assessments);
+
     let mut objects = vec![];
     let mut overwritten = vec![];
     let mut findings = Findings::default();
@@ -291,11 +295,13 @@ pub(crate) fn observe(
             live.as_ref()
                 .and_then(|live| manual_fields::describe_additions(&pair.0, live, manager)),
         );
+
         let is_held = assessment.reason == WAITING || due.contains(object);
         if !is_held && needs_repair(pair, assessment, task_namespaces, manager) {
             overwritten.push(object.clone());
         }
     }
+
     let Findings {
         failed,
         unready,
@@ -309,6 +315,7 @@ pub(crate) fn observe(
     let mut with_deadline = assessments
         .iter()
         .filter(|found| found.phase == Phase::InProgress);
+
     Observation {
         resource_version: pairs
             .iter()
@@ -353,6 +360,7 @@ impl Findings {
         let problem = |code| {
             desired.locate_problem(Problem::error(code, format!("{reason} {message}").trim()))
         };
+
         if live.as_ref().is_some_and(health::keeps_old_pods) {
             self.with_old_pods.push(desired.object.clone());
         }
@@ -391,6 +399,7 @@ impl Findings {
         else {
             return;
         };
+
         match self
             .failed
             .last_mut()

@@ -35,6 +35,7 @@ pub(crate) fn mark_outdated(
             }
         };
     }
+
     settings::number_workloads(pairs, numbers);
     settings::mark_waiting_readers(pairs, manager);
 }

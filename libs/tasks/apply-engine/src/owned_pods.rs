@@ -24,6 +24,7 @@ pub(crate) async fn find_pods(
                 .collect(),
         )
         .await?;
+
     try_join_all(
         objects
             .iter()
@@ -41,6 +42,7 @@ async fn select_pods(
     if desired.kind.template.is_none() {
         return Ok(vec![]);
     }
+
     let Some(live) = cluster.get_object(&desired.path(), Accept::Object).await? else {
         return Ok(pods
             .iter()

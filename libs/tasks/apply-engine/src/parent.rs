@@ -72,6 +72,7 @@ impl Parents {
                 .expect("string keys only")
                 .into();
         }
+
         let path = object_path(kind(), namespace, &name);
         self.cluster
             .api
@@ -98,6 +99,7 @@ impl Parents {
         if is_needless || saved == *records {
             return Ok(());
         }
+
         let namespace = view::text(parent, "/metadata/namespace");
         let name = self.cluster.task.manager();
         let manifest = json!({
@@ -105,6 +107,7 @@ impl Parents {
             "metadata": {"name": name, "namespace": namespace, "uid": parent["metadata"]["uid"]},
             "data": {DATA_KEY: records.to_json()},
         });
+
         let path = object_path(kind(), namespace, &name);
         let manager = self.cluster.task.records_manager();
         let call = Call::apply(

@@ -72,6 +72,7 @@ fn plan_job(
     if !desired.is_job() {
         return None;
     }
+
     Some(
         match jobs::decide(desired, live, jobs.get(&desired.object)) {
             jobs::JobAction::Apply => return None,
@@ -141,9 +142,11 @@ impl Planner {
         let mut plan = DryRunResult::default();
         plan.problems
             .extend(find_prune_problem(&self.cluster, rendered, earlier, options).await?);
+
         let mut pairs = self.read_full_objects(desired_objects(rendered)).await?;
         let succession = Succession::new(rendered, earlier, self.live.as_deref(), options);
         succession.complete_objects(&mut pairs, &self.writer.rules, &self.cluster.task);
+
         let dropped = dropped_objects(rendered, earlier);
         // These objects are pruned after the apply.
         let pruned: Vec<_> = dropped
@@ -152,12 +155,14 @@ impl Planner {
             .map(|desired| desired.object.clone())
             .collect();
         find_autoscalers(&self.cluster, &mut pairs, &pruned).await?;
+
         let count = pairs.len();
         pairs.extend(
             read_emptied_settings(&self.cluster, rendered, succession.emptied_settings).await?,
         );
         let numbers = number_all_changes(&mut pairs, &self.cluster.task.manager());
         pairs.truncate(count);
+
         plan.problems.extend(find_hidden_values(&pairs));
         crate::definitions::mark_new_definitions(&mut pairs);
         match self
@@ -170,6 +175,7 @@ impl Planner {
             }
             other => other?,
         }
+
         plan.problems
             .extend(generated_values::find_replaced_values(&pairs));
         plan.problems
@@ -187,6 +193,7 @@ impl Planner {
             self.queue.as_deref(),
             &pairs,
         ));
+
         let jobs = self.read_job_records(&pairs).await?;
         let make_namespaces = self.makes_namespaces || rendered.make_namespaces;
         let is_premature = |refusal: &Refusal| {
@@ -203,6 +210,7 @@ impl Planner {
             plan.changes.extend(change);
             plan.problems.extend(problems);
         }
+
         plan.problems
             .extend(pairs.iter().filter_map(|(desired, live)| {
                 jobs::describe_old_result(
@@ -213,6 +221,7 @@ impl Planner {
                     &self.cluster.task,
                 )
             }));
+
         let deleted = self
             .plan_prune(rendered, earlier, options, &mut plan)
             .await?;
@@ -289,6 +298,7 @@ impl Planner {
         {
             return Ok(planned);
         }
+
         let conflicts = if is_own && !self.writer.rules.takes_fields() {
             Conflicts::Refuse
         } else {
@@ -297,6 +307,7 @@ impl Planner {
         let mut compared = self
             .compare_by_dry_run(desired, live.clone(), conflicts)
             .await;
+
         let mut found = vec![];
         if let Err(error) = &compared
             && error.refusal().is_some_and(Refusal::is_conflict)
@@ -306,6 +317,7 @@ impl Planner {
                 .compare_by_dry_run(desired, live.clone(), Conflicts::Force)
                 .await;
         }
+
         match compared {
             Ok((mut fields, additions)) => {
                 found.extend(additions);
@@ -318,6 +330,7 @@ impl Planner {
                 found.extend(
                     restarts.then(|| desired.locate_problem(Problem::warning(PODS_RESTART, text))),
                 );
+
                 let kind = match (live.is_some(), fields.is_empty() && !has_new_settings) {
                     (false, _) => ChangeKind::Create,
                     (true, false) => ChangeKind::Update,
@@ -375,6 +388,7 @@ impl Planner {
             if live.is_none() || fields.is_empty() || attempts_left == 0 {
                 return Ok((fields, additions));
             }
+
             let now = self
                 .cluster
                 .get_object(&desired.path(), Accept::Object)
@@ -407,6 +421,7 @@ impl Planner {
                 .writer
                 .prepare_outgoing(desired, live, &replicas, owner.as_ref())
         };
+
         let manager = self.cluster.task.manager();
         let manual = ManualFields::find(
             live.unwrap_or(&Value::Null),
@@ -417,6 +432,7 @@ impl Planner {
         let mut planned = send_object(&self.cluster, desired, out, WriteMode::DryRun)
             .await?
             .body;
+
         manual.remove_dropped(&mut planned);
         if let Some(entries) = reduce_other_managers(&planned, &manager, self.owners.take_over) {
             planned["metadata"]["managedFields"] = entries.into();
@@ -428,6 +444,7 @@ impl Planner {
                     .and_then(|data| data.remove(&key));
             }
         }
+
         Ok(planned)
     }
 
@@ -449,6 +466,7 @@ impl Planner {
                 Owner::ThisTask { .. }
             )
         });
+
         let rules = KeepRules::read(&self.cluster, rendered, earlier, options, &ours).await?;
         let mut deleted: Vec<_> = ours
             .iter()
@@ -460,11 +478,13 @@ impl Planner {
             })
             .map(|(desired, _)| desired.object.clone())
             .collect();
+
         for (object, text) in find_needed_objects(&self.cluster, rendered, &deleted).await? {
             deleted.retain(|other| *other != object);
             plan.problems
                 .push(Problem::warning(PRUNE_HELD, text).on(&object));
         }
+
         plan.changes
             .extend(ours.into_iter().map(|(DesiredObject { object, .. }, _)| {
                 let change = if deleted.contains(&object) {

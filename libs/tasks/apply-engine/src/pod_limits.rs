@@ -45,6 +45,7 @@ impl Engine {
             Err(error) if error.refusal().is_some() => Ok(Value::Null),
             other => other.map(|response| response.body),
         };
+
         let (quotas, ranges) = tokio::try_join!(read("resourcequotas"), read("limitranges"))?;
         Ok(combine_limits(
             list(&quotas, "/items"),
@@ -96,6 +97,7 @@ fn tighten(
         let Some(amount) = amount.as_str() else {
             continue;
         };
+
         let resource = name
             .strip_prefix("requests.")
             .or(name.strip_prefix("limits."))

@@ -35,11 +35,13 @@ impl Engine {
         let api =
             self.api
                 .for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
+
         let mut reference = pod.owner.clone();
         for _ in 0..MAX_OWNERS {
             if reference.is_null() {
                 break;
             }
+
             let owner = match read_owner(&api, &pod.namespace, &reference).await {
                 Err(error) if error.is_not_found() => break,
                 Err(error) if error.refusal().is_some() => {
@@ -49,6 +51,7 @@ impl Engine {
                 }
                 owner => owner?,
             };
+
             // Only Marea's own write shows that the labels are true. An operator may copy them from any field.
             let writers = view::list(&owner, "/metadata/managedFields");
             let applier = read_task_key(&owner).filter(|key| {
@@ -59,8 +62,10 @@ impl Engine {
             if let Some(key) = applier {
                 return Ok(Some(key));
             }
+
             reference = find_owner(&owner).clone();
         }
+
         Ok(None)
     }
 }
@@ -78,6 +83,7 @@ async fn read_owner(api: &Api, namespace: &str, reference: &Value) -> Result<Val
     if !is_plain(api_version) || !is_plain(name) || name.contains('/') {
         return Ok(Value::Null);
     }
+
     let (root, resources) = read_resources(api, api_version).await?;
     let resource = resources.iter().find(|resource| {
         resource["kind"] == reference["kind"] && !view::text(resource, "/name").contains('/')
@@ -85,6 +91,7 @@ async fn read_owner(api: &Api, namespace: &str, reference: &Value) -> Result<Val
     let Some(resource) = resource else {
         return Ok(Value::Null);
     };
+
     let path = format!(
         "{root}/namespaces/{namespace}/{}/{name}",
         view::text(resource, "/name")

@@ -43,6 +43,7 @@ impl PodReader {
             })
             .map(|(desired, _)| desired.object.namespace.clone())
             .collect();
+
         let ObjectList {
             items: live,
             version,
@@ -51,6 +52,7 @@ impl PodReader {
             find_refused_pods(&self.cluster, pairs, &live),
             self.list_pod_warnings(&live)
         )?;
+
         Ok(Pods {
             live,
             version,
@@ -85,6 +87,7 @@ impl PodReader {
         let Some(live) = live else {
             return Ok(true);
         };
+
         let pods = self
             .cluster
             .list_pods([desired.object.namespace.clone()].into())

@@ -43,6 +43,7 @@ pub(crate) async fn find_pod_security_problem(
         }
         Err(error) => return Err(error),
     };
+
     let text = format!("the namespace `{namespace}` {text} the label `{ENFORCE_LABEL}: {policy}`");
     Ok(Some(Problem::error(code, text)))
 }

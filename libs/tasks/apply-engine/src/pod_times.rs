@@ -125,6 +125,7 @@ impl WatchedPods {
     fn take_times(&self, now: Timestamp) -> Vec<PodTime> {
         let mut known = self.0.lock();
         let last_seen = known.blind_since.unwrap_or(now);
+
         let mut times: Vec<_> = known
             .by_uid
             .extract_if(|_, time| time.state != PodState::Running)
@@ -134,6 +135,7 @@ impl WatchedPods {
             until: last_seen,
             ..time.clone()
         }));
+
         // A pod on a lost node stays `Running` until somebody deletes the node.
         for time in times
             .iter_mut()
@@ -155,6 +157,7 @@ fn read_pod_time(pod: &Value, now: Timestamp) -> Option<PodTime> {
     let finished = containers
         .filter_map(|container| view::time(container, "/state/terminated/finishedAt"))
         .max();
+
     let (until, state) = match view::text(pod, "/status/phase") {
         "Succeeded" | "Failed" => {
             let statuses = view::list(pod, "/status/containerStatuses");
@@ -171,6 +174,7 @@ fn read_pod_time(pod: &Value, now: Timestamp) -> Option<PodTime> {
         }
         _ => (now, PodState::Running),
     };
+
     Some(PodTime {
         uid: view::text(pod, "/metadata/uid").to_owned(),
         task: read_task_key(pod),

@@ -36,6 +36,7 @@ pub(crate) fn from_error(
             ];
         }
     };
+
     let problems = if refusal.is_conflict() {
         refusal
             .conflicts()
@@ -50,6 +51,7 @@ pub(crate) fn from_error(
     } else {
         vec![describe_refusal(refusal, desired)]
     };
+
     problems
         .into_iter()
         .map(|p| desired.locate_problem(p))
@@ -71,6 +73,7 @@ fn describe_invalid_field(
     if cause.message.contains("updates to statefulset spec") {
         return claim_templates::explain_refusal(desired, live);
     }
+
     let immutable = cause.message.contains("immutable") || cause.message.contains("updates to");
     let (code, advice) = if immutable {
         (
@@ -85,6 +88,7 @@ fn describe_invalid_field(
         (true, false) => SECRET_REFUSED,
         _ => without_value(&cause.message),
     };
+
     Problem::error(code, shorten(&format!("{text}{advice}"))).at(cause.field.clone())
 }
 
@@ -113,6 +117,7 @@ fn describe_refusal(refusal: &Refusal, desired: &DesiredObject) -> Problem {
             format!("the namespace `{namespace}` is being deleted: wait, or choose another"),
         );
     }
+
     let code = match refusal.code {
         403 => "forbidden_by_cluster",
         413 => "too_large",

@@ -62,6 +62,7 @@ pub(crate) fn dropped_objects(current: &Rendered, earlier: &[Rendered]) -> Vec<D
             name.clone(),
         )
     };
+
     let mut seen: BTreeSet<_> = desired_objects_and_checks(current)
         .iter()
         .map(identity)
@@ -70,6 +71,7 @@ pub(crate) fn dropped_objects(current: &Rendered, earlier: &[Rendered]) -> Vec<D
         .iter()
         .flat_map(desired_objects)
         .filter(|desired| seen.insert(identity(desired)));
+
     dropped
         .filter(|desired| {
             !current
@@ -178,6 +180,7 @@ pub(crate) async fn find_prune_problem(
     {
         return Ok(None);
     }
+
     let all = cluster
         .read_live_objects(dropped_objects(&Rendered::default(), earlier))
         .await?;
@@ -188,6 +191,7 @@ pub(crate) async fn find_prune_problem(
         )
     });
     let mut there: BTreeSet<ObjectRef> = ours.map(|(desired, _)| desired.object).collect();
+
     // Of the objects that stay, Jobs may have been deleted after their end, and others may wait for dependencies.
     there.extend(
         desired_objects(current)
@@ -195,6 +199,7 @@ pub(crate) async fn find_prune_problem(
             .filter(|desired| desired.is_job() || !desired.dependencies().is_empty())
             .map(|desired| desired.object),
     );
+
     let mut earlier = earlier.to_vec();
     for revision in &mut earlier {
         revision

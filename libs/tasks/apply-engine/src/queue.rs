@@ -52,8 +52,10 @@ impl Engine {
         let account =
             self.api
                 .for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
+
         let selector = format!("{TENANT}={}", tenant.name);
         let own = [("labelSelector", selector.as_str())];
+
         let may_list_all = tenant.every_namespace
             && list_items(&process, "/api/v1/pods", &[("limit", "1")])
                 .await?
@@ -67,6 +69,7 @@ impl Engine {
                 .map(|namespace| format!("/namespaces/{namespace}"))
                 .collect()
         };
+
         let mut objects = QueueObjects::default();
         for scope in scopes {
             objects.pods.extend(
@@ -77,6 +80,7 @@ impl Engine {
             if self.queue.is_none() {
                 continue;
             }
+
             objects.jobs.extend(
                 list_items(&process, &format!("/apis/batch/v1{scope}/jobs"), &own)
                     .await?
@@ -91,6 +95,7 @@ impl Engine {
                 }
             }
         }
+
         Ok(order_tasks(&objects))
     }
 }
@@ -107,6 +112,7 @@ pub(crate) async fn find_coordinator_queue(
         "{}/namespaces/{namespace}/localqueues/{name}",
         KUEUE_APIS[0]
     );
+
     match api.send(&Call::get(&path, &[], Accept::Metadata)).await {
         Ok(_) => Ok(Some(name)),
         Err(error)
@@ -158,6 +164,7 @@ fn order_tasks(objects: &QueueObjects) -> Vec<QueuedTask> {
             task.reserved.add_times(read_reserved(pod), 1.0);
         }
     }
+
     for job in objects.jobs.iter().filter(|job| is_queued_job(job)) {
         let Some(task) = find_task(&mut by_id, job) else {
             continue;
@@ -171,6 +178,7 @@ fn order_tasks(objects: &QueueObjects) -> Vec<QueuedTask> {
             &objects.workloads,
         );
     }
+
     let mut tasks: Vec<QueuedTask> = by_id.into_values().collect();
     // Kueue takes higher priorities first, and then older Workloads.
     tasks.sort_by_key(|task| {
@@ -180,6 +188,7 @@ fn order_tasks(objects: &QueueObjects) -> Vec<QueuedTask> {
             task.waiting_since,
         )
     });
+
     for (place, task) in (0..).zip(tasks.iter_mut().filter(|task| task.before.is_some())) {
         task.before = Some(place);
     }
@@ -209,6 +218,7 @@ fn find_task<'a>(
         waiting_for: None,
         before: None,
     });
+
     // A coordinator, and the pods of a Job, have no priority of their own.
     if read_priority(object) != Priority::Normal && task.priority != Priority::High {
         task.priority = read_priority(object);
@@ -250,6 +260,7 @@ fn translate_reason(message: &str) -> String {
         "ephemeral-storage" => Some("disk space"),
         other => Some(other),
     };
+
     if let Some(resource) = name_resource("insufficient quota for ") {
         return format!(
             "more {resource} than the tenant can ever get; ask for less, or ask an administrator for more"

@@ -280,6 +280,7 @@ impl ApplyRecords {
                 self.record_job(name, object);
                 changed = true;
             }
+
             let Some(complete) = view::job_result(object) else {
                 continue;
             };
@@ -293,6 +294,7 @@ impl ApplyRecords {
                 changed = true;
             }
         }
+
         changed
     }
 }

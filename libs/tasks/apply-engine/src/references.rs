@@ -169,6 +169,7 @@ async fn list_users(cluster: &TaskApi, targets: &[ObjectRef]) -> Result<Vec<Valu
             }
         })
     });
+
     let mut users = try_join_all(lists).await?.concat();
     users.retain(|user| {
         ["", cluster.task.key.tenant.as_str()].contains(&view::label(user, annotations::TENANT))
@@ -187,6 +188,7 @@ pub(crate) async fn find_needed_objects(
     if !dropped.iter().any(can_be_needed) {
         return Ok(BTreeMap::new());
     }
+
     let own: BTreeMap<_, _> = current
         .objects
         .iter()
@@ -196,6 +198,7 @@ pub(crate) async fn find_needed_objects(
     others.retain(|user| {
         !own.contains_key(&view::object_ref(user)) && !dropped.contains(&view::object_ref(user))
     });
+
     let mut needed = BTreeMap::new();
     for user in own
         .into_values()
@@ -217,6 +220,7 @@ pub(crate) async fn find_needed_objects(
             });
         }
     }
+
     Ok(needed)
 }
 
@@ -232,6 +236,7 @@ pub(crate) async fn find_missing_references(
         .map(|desired| (&desired.object, &desired.manifest))
         .collect();
     let credentials = credentials_secret_name(cluster.task.key.id);
+
     let mut doubts: Vec<_> = all
         .iter()
         .flat_map(|user| {
@@ -250,6 +255,7 @@ pub(crate) async fn find_missing_references(
             });
         !is_met
     });
+
     let targets: BTreeSet<_> = doubts.iter().map(|(_, need)| &need.target).collect();
     let reads = targets.into_iter().map(async |target| {
         let live = read_target(cluster, target)
@@ -258,6 +264,7 @@ pub(crate) async fn find_missing_references(
         Ok::<_, StepError>((target, live))
     });
     let found: BTreeMap<_, _> = try_join_all(reads).await?.into_iter().collect();
+
     let mut warnings = vec![];
     for (user, need) in &doubts {
         let Some(live) = &found[&need.target] else {
@@ -273,6 +280,7 @@ pub(crate) async fn find_missing_references(
             text.map(|text| user.locate_problem(Problem::warning(MISSING_REFERENCE, text)));
         warnings.extend(warning.filter(|warning| !warnings.contains(warning)));
     }
+
     Ok(warnings)
 }
 
@@ -306,6 +314,7 @@ fn describe_gap(
             "names {target}, which is neither in the files nor in the namespace"
         ));
     }
+
     let key = need
         .keys
         .iter()

@@ -61,6 +61,7 @@ pub(crate) fn needs_autoscaler(
     if !view::annotation(live, SCALED_BY).is_empty() {
         return false;
     }
+
     let others = replicas_managers(live).any(|owner| owner != manager);
     let is_ours = replicas_managers(live).any(|owner| owner == manager);
     let then = read_replicas(&desired.manifest).or(is_ours.then_some(1));
@@ -81,6 +82,7 @@ pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, manager: &st
     if !view::annotation(live, SCALED_BY).is_empty() {
         return leave_to_rule(live, manager);
     }
+
     let other = replicas_managers(live)
         .find(|owner| *owner != manager)
         .map(str::to_owned);
@@ -134,6 +136,7 @@ impl Replicas {
         let live = live?;
         let now = read_replicas(live);
         let rule = view::annotation(live, SCALED_BY);
+
         let problem = match (self, desired.autoscaler) {
             (Self::TakeOver(manager), _) if now != Some(sent) && !is_controller(manager) => {
                 let before = now.map_or_else(String::new, |now| format!("{now} "));
@@ -167,6 +170,7 @@ impl Replicas {
             }
             _ => return None,
         };
+
         Some(desired.locate_problem(problem.at("spec.replicas")))
     }
 }

@@ -38,12 +38,14 @@ pub(crate) async fn mark_failed_schedules(
         else {
             continue;
         };
+
         let namespace = &desired.object.namespace;
         let (runs, pods) = tokio::try_join!(
             list_runs(cluster, schedule, namespace),
             cluster.list_pods_with_version([namespace.clone()].into())
         )?;
         observation.resource_version = observation.resource_version.max(pods.version);
+
         if runs.iter().any(|run| view::job_result(run).is_none()) {
             observation.check_by(Some(cluster.now() + RECHECK_TIME));
         }
@@ -54,6 +56,7 @@ pub(crate) async fn mark_failed_schedules(
             status.message = shorten(&message);
         }
     }
+
     Ok(())
 }
 
@@ -75,6 +78,7 @@ async fn list_runs(
         .list(kind, namespace.to_owned(), Accept::Object)
         .await?
         .items;
+
     // A Job inherits the labels of its pods only if its template has none. Its name ends with the minute of its start.
     let minute = view::time(schedule, "/status/lastScheduleTime")
         .unwrap_or_default()
@@ -88,6 +92,7 @@ async fn list_runs(
                 .await?,
         );
     }
+
     let created = |run: &Value| view::time(run, "/metadata/creationTimestamp");
     runs.retain(|run| {
         view::controller(run).is_some_and(|owner| owner["uid"] == schedule["metadata"]["uid"])
@@ -108,6 +113,7 @@ fn find_failure(schedule: &Value, runs: &[Value], pods: &[Value]) -> Option<(Str
         } = health::assess(run, pods);
         let name = view::text(run, "/metadata/name");
         let is_stuck = PodFailure::classify(&reason, "").is_some_and(PodFailure::is_failure);
+
         match (view::job_result(run), phase) {
             (Some(true), _) => return None,
             (Some(false), _) => {
@@ -125,6 +131,7 @@ fn find_failure(schedule: &Value, runs: &[Value], pods: &[Value]) -> Option<(Str
             (None, _) => {}
         }
     }
+
     // With a TTL, a Job may also succeed and be gone before its CronJob notices.
     let forgets_only_failures = schedule["spec"]["failedJobsHistoryLimit"] == 0
         && schedule["spec"]["jobTemplate"]["spec"]["ttlSecondsAfterFinished"].is_null();

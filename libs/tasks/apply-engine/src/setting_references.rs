@@ -23,6 +23,7 @@ pub(crate) fn visit_references(value: &mut Value, visit: &mut dyn FnMut(Kind, &m
             .iter_mut()
             .for_each(|item| visit_references(item, visit));
     }
+
     for (key, field) in value.as_object_mut().into_iter().flatten() {
         let kind = match key.as_str() {
             "configMap" | "configMapRef" | "configMapKeyRef" => Kind::ConfigMap,
@@ -34,6 +35,7 @@ pub(crate) fn visit_references(value: &mut Value, visit: &mut dyn FnMut(Kind, &m
                 continue;
             }
         };
+
         if let Some(name) = ["name", "secretName"]
             .into_iter()
             .find(|name| field[*name].is_string())

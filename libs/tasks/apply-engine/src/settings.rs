@@ -99,6 +99,7 @@ pub(crate) fn number_changes(pairs: &mut [ObjectPair], manager: &str) {
     for (desired, live) in &mut *pairs {
         desired.changes = ChangeNumbers::read(desired, live.as_ref());
     }
+
     let workloads = || {
         pairs
             .iter()
@@ -117,6 +118,7 @@ pub(crate) fn number_changes(pairs: &mut [ObjectPair], manager: &str) {
         .map(|(desired, _)| desired.stamp)
         .max()
         .unwrap_or_default();
+
     for (desired, live) in pairs
         .iter_mut()
         .filter(|(desired, _)| desired.is_setting() && allows_restart(desired))
@@ -242,6 +244,7 @@ fn allows_restart(desired: &DesiredObject) -> bool {
 fn list_changed_keys(desired: &DesiredObject, live: &Value, manager: &str) -> BTreeSet<String> {
     let mut changed = BTreeSet::new();
     let is_own = view::label(live, TASK) == view::label(&desired.manifest, TASK);
+
     for map in VALUE_MAPS {
         let keys = [&desired.manifest, live]
             .into_iter()
@@ -267,6 +270,7 @@ fn list_changed_keys(desired: &DesiredObject, live: &Value, manager: &str) -> BT
             }
         }
     }
+
     changed
 }
 

@@ -34,6 +34,7 @@ pub(crate) async fn delete_stuck_pods(
                 .any(|o| o.object == desired.object)
         })
     };
+
     let mut deleted = vec![];
     for desired in desired_objects(rendered)
         .iter()
@@ -42,6 +43,7 @@ pub(crate) async fn delete_stuck_pods(
         let Some(set) = cluster.get_object(&desired.path(), Accept::Object).await? else {
             continue;
         };
+
         let pod = Kind::Pod.definition();
         let pods = cluster
             .list(pod, desired.object.namespace.clone(), Accept::Object)
@@ -53,6 +55,7 @@ pub(crate) async fn delete_stuck_pods(
             deleted.push(gone?);
         }
     }
+
     Ok(deleted)
 }
 
@@ -65,6 +68,7 @@ async fn delete_pod(
     let uid = view::text(pod, "/metadata/uid");
     let kind = Kind::Pod.definition();
     let path = object_path(kind, &object.namespace, &object.name);
+
     match cluster
         .api
         .send(&Call::delete(&path, uid, "Background"))

@@ -35,6 +35,7 @@ impl Succession {
         if earlier.is_empty() {
             return Self::default();
         }
+
         let index = |revision| {
             desired_objects(revision)
                 .into_iter()
@@ -49,6 +50,7 @@ impl Succession {
                     .is_some_and(|new| new != old && !is_never_updated(new))
             })
             .collect();
+
         Self {
             emptied_settings: if options.prunes() {
                 list_emptied_settings(current, earlier)

@@ -119,6 +119,7 @@ impl TaskApi {
             }
             other => other?.body,
         };
+
         let mut items = body["items"]
             .as_array_mut()
             .map(std::mem::take)
@@ -127,6 +128,7 @@ impl TaskApi {
             item["apiVersion"] = kind.api_version().into();
             item["kind"] = kind.kind.into();
         }
+
         Ok(ObjectList {
             version: view::resource_version(&body),
             items,
@@ -147,6 +149,7 @@ impl TaskApi {
             &object.name,
         );
         let manager = format!("{}-{suffix}", self.task.manager());
+
         match self
             .api
             .send(

@@ -106,6 +106,7 @@ impl Engine {
             stream_duration: STREAM_DURATION,
             max_silence: MAX_SILENCE,
         };
+
         let watches = watch_paths(kind, namespaces).into_iter().map(|path| {
             let index = HealthIndex::new(kind, self.finished_jobs.clone());
             let objects =
@@ -120,6 +121,7 @@ impl Engine {
                 SendDeadline::unlimited(),
                 Duration::ZERO,
             ));
+
             let pods = if kind.id == Kind::Pod && run_as.is_none() {
                 self.pod_times.as_ref().map(PodTimes::add_watch)
             } else {
@@ -137,6 +139,7 @@ impl Engine {
             };
             watch.run(kind.kind)
         });
+
         join_all(watches).await;
     }
 }
@@ -181,11 +184,13 @@ impl HealthWatch {
                 backoff.reset();
                 continue;
             };
+
             if let Some(pods) = &self.pods {
                 pods.mark_blind(Timestamp::now());
                 // After a list, the clock of running pods continues even if nothing changes.
                 self.objects.list_again();
             }
+
             if backoff.is_at_start() {
                 tracing::warn!(kind, %error, "watch failed; opening it again");
             }
@@ -206,6 +211,7 @@ impl HealthWatch {
                 (Some(pods), WatchUpdate::Removed(pod)) => pods.remove_pod(pod, Timestamp::now()),
                 _ => {}
             }
+
             match update {
                 WatchUpdate::ListNeeded => self.list_objects().await?,
                 WatchUpdate::Set(object) => {
@@ -237,6 +243,7 @@ impl HealthWatch {
         };
         let call = Call::get(&self.path, &[("labelSelector", self.selector)], accept);
         let list = session.send(&call).await?.body;
+
         if let Some(pods) = &self.pods {
             pods.replace_pods(view::list(&list, "/items"), Timestamp::now());
         }

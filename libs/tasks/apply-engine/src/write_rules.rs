@@ -77,9 +77,11 @@ impl WriteRules {
         if !self.has_files && desired.generated.is_compared && self.unproven_since.is_none() {
             desired.generated.replaceable = desired.generated.all.clone();
         }
+
         if !desired.is_job() {
             return;
         }
+
         let runs_each_time = is_hook(&desired.manifest)
             || view::annotation(&desired.manifest, RUN) == "each-revision";
         // A failed revision may not have got to all of its Jobs.
@@ -88,6 +90,7 @@ impl WriteRules {
         } else {
             None
         };
+
         desired.rerun = match continued {
             _ if self
                 .rerun
@@ -120,6 +123,7 @@ impl WriteRules {
                     time.to_string().into();
             }
         }
+
         if self.keep_claim_sizes && desired.kind.id == Kind::PersistentVolumeClaim {
             keep_larger_size(manifest, live);
         } else if self.keep_claim_sizes

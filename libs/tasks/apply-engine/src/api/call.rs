@@ -131,6 +131,7 @@ impl Call {
         let mut query = vec![("fieldManager", manager), ("fieldValidation", "Ignore")];
         query.extend((conflicts == Conflicts::Force).then_some(("force", "true")));
         query.extend((mode == WriteMode::DryRun).then_some(("dryRun", "All")));
+
         Self {
             method: Method::PATCH,
             uri: with_query(path, &query),

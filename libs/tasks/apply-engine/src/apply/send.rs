@@ -40,6 +40,7 @@ pub(crate) async fn send_object(
     } = out;
     let at_most_once = creates && mode == WriteMode::Persist && is_created_at_most_once(desired);
     let mut claimed_defaults = false;
+
     loop {
         let call =
             Call::apply(&path, &manager, conflicts, mode, &manifest).at_most_once(at_most_once);
@@ -47,6 +48,7 @@ pub(crate) async fn send_object(
             Err(Error::Refused(refusal)) => refusal,
             other => return other,
         };
+
         if conflicts == Conflicts::Refuse && refusal.may_be_forced(&manager, &takeovers) {
             conflicts = Conflicts::Force;
         } else if refusal.code == 422 && !creates && !claimed_defaults {
@@ -61,6 +63,7 @@ pub(crate) async fn send_object(
                     .send(&Call::merge_patch(&path, &manager, mode, &patch))
                     .await;
             }
+
             cluster
                 .api
                 .send(&Call::apply(
@@ -112,6 +115,7 @@ pub(super) async fn remove_unowned_keys(
         if keys.is_empty() {
             break;
         }
+
         let mut patch = json!({"metadata": {
             "uid": live["metadata"]["uid"], "resourceVersion": live["metadata"]["resourceVersion"],
         }});
@@ -122,6 +126,7 @@ pub(super) async fn remove_unowned_keys(
             WriteMode::Persist,
             &patch,
         );
+
         match cluster.api.send(&call).await {
             Ok(response) => return Ok((response.body, None)),
             Err(Error::Refused(refusal)) if refusal.is_race() => {
@@ -136,5 +141,6 @@ pub(super) async fn remove_unowned_keys(
             Err(error) => return Err(error),
         }
     }
+
     Ok((live, None))
 }

@@ -42,12 +42,14 @@ pub(super) async fn dismiss_other_managers(
             }
             other => return Ok(other?.body),
         }
+
         let now = cluster.get_object(&desired.path(), Accept::Object).await?;
         let Some(now) = now.filter(|now| now["metadata"]["uid"] == live["metadata"]["uid"]) else {
             break;
         };
         live = now;
     }
+
     Ok(live)
 }
 
@@ -68,12 +70,14 @@ pub(crate) fn reduce_other_managers(
     if !entries.iter().any(is_dismissed) {
         return None;
     }
+
     let own = fields::applied_by(live, manager);
     let mut reduced = entries.to_vec();
     reduced.retain_mut(|entry| {
         if !is_dismissed(entry) || is_ignored_manager(live, entry) {
             return true;
         }
+
         let keeps_items = is_manual(entry);
         // Helm and kubectl also own the defaults in the spec, which would keep removed containers and ports alive.
         if take_over && let Some(theirs) = entry["fieldsV1"].as_object_mut() {

@@ -107,6 +107,7 @@ impl ObjectWriter {
             } else {
                 None
             };
+
             let (uid, refusal) = match self.attempt_write(desired, live, task_namespace).await? {
                 WriteAttempt::Skipped(live) => return Ok(WriteResult::unchanged(live)),
                 WriteAttempt::Sent {
@@ -134,6 +135,7 @@ impl ObjectWriter {
                     });
                 }
             };
+
             let object = &desired.object;
             tracing::debug!(%object, uid, "another write interfered; reading the object again");
             self.cluster
@@ -145,6 +147,7 @@ impl ObjectWriter {
                 .reread_object(desired)
                 .await
                 .map_err(|e| object_error(desired, e))?;
+
             if desired.is_job() && live_now.is_none() && uid.is_some() {
                 // A Job with this spec existed, so it ran. `job_ttl` finds out how it ended.
                 return Ok(WriteResult {
@@ -152,6 +155,7 @@ impl ObjectWriter {
                     ..WriteResult::unchanged(None)
                 });
             }
+
             if let (Some(before), Some(now)) = (&before, &live_now) {
                 desired_now.manifest = refresh_live_fields(&desired_now.manifest, before, now);
             }
@@ -319,6 +323,7 @@ impl ObjectWriter {
         if let Some(queue) = &self.queue {
             fair_share::add_labels(queue, desired, live, &mut manifest);
         }
+
         let mut takeovers: Vec<_> = replicas.takeover_field().into_iter().collect();
         if let Some(live) = live {
             let manager = self.cluster.task.manager();
@@ -326,6 +331,7 @@ impl ObjectWriter {
             takeovers.extend(list_takeable_fields(&manifest, live));
             takeovers.extend(secrets::string_data_fields(live, &manager));
         }
+
         let conflicts =
             if (self.rules.takes_fields() || desired.takeable_uid.is_some()) && uid.is_some() {
                 Conflicts::Force
@@ -362,6 +368,7 @@ impl ObjectWriter {
             if desired.kind.is_namespaced {
                 nothing["metadata"]["namespace"] = namespace.as_str().into();
             }
+
             let out = Outgoing {
                 manifest: nothing,
                 creates: false,
@@ -373,6 +380,7 @@ impl ObjectWriter {
                 .map_err(|e| object_error(desired, e))?;
             return Err(describe_lost_race(desired, &Owner::Foreign));
         }
+
         if response.repeated {
             tracing::debug!(object = %desired.object, "applied after an attempt without a response");
         }
@@ -384,6 +392,7 @@ impl ObjectWriter {
                 ))
             }));
         }
+
         let dismissal =
             dismiss_other_managers(&self.cluster, desired, response.body, self.rules.take_over);
         let mut live = dismissal.await.map_err(|e| object_error(desired, e))?;
@@ -401,6 +410,7 @@ impl ObjectWriter {
                 return Err(StepError::Failed(vec![desired.locate_problem(problem)]));
             }
         }
+
         Ok(WriteResult {
             live: Some(live),
             deleted_job: None,
@@ -420,6 +430,7 @@ impl ObjectWriter {
             Err(e) if !e.is_not_found() => return Err(to_step_error(e)),
             _ => {}
         }
+
         for attempt in 0.. {
             let live = self
                 .cluster
@@ -435,6 +446,7 @@ impl ObjectWriter {
                 .await
                 .map_err(to_step_error)?;
         }
+
         Ok(())
     }
 }

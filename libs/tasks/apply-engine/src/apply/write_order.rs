@@ -52,6 +52,7 @@ impl TierWriter {
         self.secrets
             .write_credentials(&pairs, task_namespaces)
             .await?;
+
         // A live object counts as ready only after this apply has written it, because it may have an older spec.
         let mut ready = ReadyObjects::new(&pairs);
         let mut waiting = pairs;
@@ -61,6 +62,7 @@ impl TierWriter {
             };
             let is_due =
                 |pair: &ObjectPair| is_free(pair) || ready.find_unready(&pair.0).is_empty();
+
             // Workloads are written after the settings of their round.
             let written = writes
                 .completed
@@ -82,14 +84,17 @@ impl TierWriter {
             let numbers = collect_numbers(written.chain(others));
             number_workloads(&mut waiting, &numbers);
             mark_waiting_readers(&mut waiting, &self.writer.cluster.task.manager());
+
             let (due, held): (Vec<_>, Vec<_>) = waiting.into_iter().partition(is_due);
             if due.is_empty() {
                 return Ok(held);
             }
+
             // Due objects that are not free have waited for their dependencies until now.
             writes.wrote_waiting_objects |= due.iter().any(|pair| !is_free(pair));
             let earlier = writes.completed.len();
             self.write_tiers(due, task_namespaces, writes).await?;
+
             for (desired, written) in &writes.completed[earlier..] {
                 let job = find_job_record(desired, task_namespaces);
                 let live = written.live.as_ref();
@@ -103,6 +108,7 @@ impl TierWriter {
                     ready.mark_ready(&desired.object);
                 }
             }
+
             waiting = held;
         }
     }
@@ -126,6 +132,7 @@ impl TierWriter {
                     .await;
                 (desired, written)
             });
+
             let mut errors = vec![];
             for (desired, written) in join_all(running).await {
                 match written {
@@ -140,6 +147,7 @@ impl TierWriter {
             }
             combine_errors(errors)?;
         }
+
         Ok(())
     }
 }

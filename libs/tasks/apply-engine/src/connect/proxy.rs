@@ -42,6 +42,7 @@ pub(super) fn choose_proxy(
             .or_else(|| variable(&name.to_ascii_lowercase()))
             .filter(|value| !value.is_empty())
     };
+
     let name = if server.scheme_str() == Some("http") {
         "HTTP_PROXY"
     } else {
@@ -59,6 +60,7 @@ pub(super) fn choose_proxy(
             None => return Ok(None),
         },
     };
+
     let supported = ["http", "https", "socks5", "socks5h"];
     let scheme = url
         .split_once("://")
@@ -69,6 +71,7 @@ pub(super) fn choose_proxy(
     if !supported.contains(&scheme.as_str()) {
         return Err(unusable());
     }
+
     // Without exceptions, the matcher returns a proxy for every server. If it returns none, the URL is invalid.
     let matcher = |exceptions: String| {
         Matcher::builder()
@@ -163,6 +166,7 @@ where
     let connector = config.rustls_https_connector_with_connector(connector)?;
     let http: legacy::Client<_, Body> =
         legacy::Client::builder(TokioExecutor::new()).build(connector);
+
     // Only kube's own builder finds out when the certificate of an exec plugin expires. So it builds a second client,
     // which sends nothing.
     let uses_plugin = config.auth_info.exec.is_some();
@@ -170,6 +174,7 @@ where
         .then(|| ClientBuilder::try_from(config.clone()))
         .transpose()?;
     let expiry = direct.and_then(|direct| *direct.build().valid_until());
+
     let service = ServiceBuilder::new()
         .layer(config.base_uri_layer())
         .option_layer(config.auth_layer()?)

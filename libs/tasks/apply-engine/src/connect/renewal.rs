@@ -85,6 +85,7 @@ impl RenewingClient {
         if current.at != old.at {
             return current;
         }
+
         let renewed = async { load_settings(&self.source).await?.build_client().await };
         let client = match renewed.await {
             Ok(client) => client,
@@ -93,6 +94,7 @@ impl RenewingClient {
                 current.client
             }
         };
+
         let issued = IssuedClient {
             client,
             at: Instant::now(),

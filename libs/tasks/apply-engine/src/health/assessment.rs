@@ -80,6 +80,7 @@ impl Assessment {
                 .max(live.and_then(last_spec_change))
                 .max(self.pods_changed),
         };
+
         ObjectStatus {
             object: object.clone(),
             health,

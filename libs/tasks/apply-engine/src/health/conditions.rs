@@ -43,6 +43,7 @@ pub(super) fn assess_conditions(live: &Value, now: Timestamp) -> Assessment {
     if let Some(kind) = find_kubernetes_kind(text(live, "/apiVersion"), text(live, "/kind")) {
         return assess_kubernetes_kind(kind.kind, live);
     }
+
     if lags_behind(&live["status"], live) {
         return Assessment::progress(
             "",
@@ -55,6 +56,7 @@ pub(super) fn assess_conditions(live: &Value, now: Timestamp) -> Assessment {
     if let Some(failure) = find_failure(live) {
         return failure;
     }
+
     match find_true(live, &COMPLETE) {
         Some(complete) => Assessment::current(text(complete, "/type"), "complete"),
         None => assess_unfinished(live, now),

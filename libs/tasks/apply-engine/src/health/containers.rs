@@ -41,6 +41,7 @@ pub(super) fn list_containers(pod: &Value) -> impl Iterator<Item = Container<'_>
             restarts_always,
         ),
     ];
+
     groups
         .into_iter()
         .flat_map(move |(specs, statuses, is_long_running)| {
@@ -121,6 +122,7 @@ impl<'a> Container<'a> {
                 self.describe_failure()
             };
         };
+
         let severity = Severity::Waiting(failure);
         Some(match failure {
             PodFailure::Crash(_) => match self.describe_failure() {
@@ -156,6 +158,7 @@ impl<'a> Container<'a> {
         let restarts = int(self.status, "/restartCount");
         let reason = text(end, "/reason");
         let times = format_restarts(restarts);
+
         let (reason, message) = match PodFailure::classify(reason, "") {
             Some(PodFailure::Start) => {
                 return Some(self.describe_start_error(
@@ -182,6 +185,7 @@ impl<'a> Container<'a> {
                 (if is_loop { CRASH_LOOP } else { "Error" }, message)
             }
         };
+
         let ended = EndedContainer {
             pod: text(self.pod, "/metadata/name").to_owned(),
             name: self.name().to_owned(),
@@ -209,6 +213,7 @@ impl<'a> Container<'a> {
             );
             return self.create_problem(severity, reason, &format!("cannot start: {why}"));
         };
+
         let mut mounts = list(self.spec, "/volumeMounts")
             .iter()
             .map(|mount| text(mount, "/mountPath"));
@@ -220,6 +225,7 @@ impl<'a> Container<'a> {
         } else {
             mounts.any(|folder| program.contains('/') || folder.ends_with("bin"))
         };
+
         let place = if may_be_mounted {
             "the image or its volumes"
         } else {

@@ -142,12 +142,14 @@ fn describe_fatal_probe(problem: &PodProblem, pod: &Value, data: &PodData<'_>) -
     if problem.reason == OUT_OF_MEMORY {
         return None;
     }
+
     // After a few restarts, the kubelet drops most events. So an earlier one counts for a container that was stopped.
     let was_stopped = matches!(int(end, "/exitCode"), 0 | 137 | 143);
     let failures = [LIVENESS, STARTUP]
         .into_iter()
         .filter_map(|p| Some((p, find_failure(container, p, data)?)));
     let (probe, event) = failures.max_by_key(|(_, event)| event_time(event))?;
+
     let is_cause = if probe.field == STARTUP.field {
         // It also fails during a normal start.
         was_stopped
@@ -166,6 +168,7 @@ pub(super) fn find_failing_liveness(
 ) -> Option<(PodProblem, Timestamp)> {
     let event = find_failure(container, LIVENESS, data)?;
     let failed = event_time(event).filter(|failed| Some(*failed) >= container.started())?;
+
     let probe = &container.spec[LIVENESS.field];
     let may_be_killed = int(event, "/count") >= int(probe, "/failureThreshold");
     let (grace, report) = if may_be_killed {
@@ -183,6 +186,7 @@ pub(super) fn find_failing_liveness(
         report,
     ];
     let pause = SignedDuration::from_secs(seconds.into_iter().fold(0, i64::saturating_add));
+
     let problem = container.create_problem(
         Severity::ProbeFails,
         PROBE_FAILED,
@@ -239,6 +243,7 @@ fn describe_probe(container: Container<'_>, probe: Probe, event: &Value) -> Stri
         (Some(port), "") => format!("on port {port}"),
         (Some(port), path) => format!("`{}` on port {port}", shorten(path)),
     };
+
     let status = message
         .split_once("statuscode: ")
         .and_then(|(_, rest)| rest.get(..3)?.parse::<u16>().ok());
@@ -251,6 +256,7 @@ fn describe_probe(container: Container<'_>, probe: Probe, event: &Value) -> Stri
         }
         _ => "fails".to_owned(),
     };
+
     format!("the {} {target} {how}", probe.name.to_lowercase())
 }
 

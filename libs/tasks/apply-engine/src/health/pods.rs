@@ -117,6 +117,7 @@ impl PodProblem {
             assessment.phase == Phase::Failed && assessment.reason != rules::DEADLINE_EXCEEDED;
         let is_attempt =
             assessment.phase == Phase::Unbounded && self.severity <= Severity::ProbeFails;
+
         let (phase, reason) = match assessment.phase {
             _ if is_decided || (is_attempt && !self.permanent) => {
                 (assessment.phase, assessment.reason)
@@ -131,6 +132,7 @@ impl PodProblem {
                 self.reason.clone(),
             ),
         };
+
         let separator = if assessment.message.is_empty() {
             ""
         } else {

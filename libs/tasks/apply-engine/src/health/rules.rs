@@ -196,6 +196,7 @@ fn rollout(live: &Value) -> Assessment {
     let status = |field: &str| int(live, &format!("/status/{field}"));
     let wanted = desired_replicas(live);
     let updated = status("updatedReplicas");
+
     if !is_observed(live) {
         return Assessment::progress("", format_ready(live));
     }
@@ -206,6 +207,7 @@ fn rollout(live: &Value) -> Assessment {
         );
         return Assessment::current(PAUSED, message);
     }
+
     let late = condition(live, "Progressing").filter(|c| c["reason"] == DEADLINE_EXCEEDED);
     if late.is_some_and(|condition| !is_stale(condition, live)) {
         let message = format!(
@@ -214,10 +216,12 @@ fn rollout(live: &Value) -> Assessment {
         );
         return Assessment::failed(DEADLINE_EXCEEDED, message);
     }
+
     let old = count_old_pods(live);
     if old > 0 {
         return Assessment::progress("", format!("{}, {old} old to remove", format_ready(live)));
     }
+
     let complete = updated >= wanted
         && status("availableReplicas") >= wanted
         && status("readyReplicas") >= wanted;
@@ -271,6 +275,7 @@ fn stateful_set(live: &Value) -> Assessment {
         };
         return Assessment::progress("", message);
     }
+
     let updated = match read_partition(live) {
         _ if updates_on_delete(live) => true,
         0 => text(live, "/status/currentRevision") == text(live, "/status/updateRevision"),
@@ -308,6 +313,7 @@ fn job(live: &Value) -> Assessment {
         }
         None => {}
     }
+
     let active = int(live, "/status/active");
     let done = int(live, "/status/succeeded");
     if live["spec"]["suspend"] == true {
@@ -316,6 +322,7 @@ fn job(live: &Value) -> Assessment {
     if active + done > 0 && annotation(live, annotations::WAIT) == "started" {
         return Assessment::current("Started", "started");
     }
+
     match (active, done) {
         (0, 0) if int(live, "/status/failed") == 0 => Assessment::progress("", "starting"),
         (0, 0) => Assessment::new(

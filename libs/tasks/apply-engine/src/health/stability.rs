@@ -51,6 +51,7 @@ pub(super) fn require_stability(
         .iter()
         .flat_map(|pod| list_containers(pod))
         .filter(|c| data.stable_time.covers(*c));
+
     let evictions = pods.iter().filter_map(|pod| doubt_eviction(pod, &running));
     let doubts = containers
         .map(|container| doubt_container(container, data))
@@ -59,6 +60,7 @@ pub(super) fn require_stability(
     let Some(until) = doubts.iter().map(|doubt| doubt.until).max() else {
         return ready;
     };
+
     let pods_changed = running.iter().filter_map(|pod| last_change(pod)).max();
     let is_settling = doubts.iter().all(|doubt| doubt.only_needs_time);
     let waiting = Assessment {
@@ -68,6 +70,7 @@ pub(super) fn require_stability(
         pods_changed,
         ..ready
     };
+
     match doubts
         .into_iter()
         .filter_map(|doubt| doubt.problem)
@@ -106,6 +109,7 @@ fn doubt_container(container: Container<'_>, data: &PodData<'_>) -> Doubt {
             only_needs_time: false,
         };
     };
+
     let earlier_run = container
         .last_run_time()
         .filter(|run| *run <= MAX_EARLIER_RUN)
@@ -116,6 +120,7 @@ fn doubt_container(container: Container<'_>, data: &PodData<'_>) -> Doubt {
         .max(last_change(container.pod))
         .unwrap_or(started);
     let until = outlasted.max(reported.checked_add(needed).unwrap_or(reported));
+
     match pod_events::find_failing_liveness(container, data) {
         // Long after the start, a single failure is no reason for doubt.
         Some((problem, answered))

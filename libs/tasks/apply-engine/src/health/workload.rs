@@ -40,6 +40,7 @@ pub(super) fn find_workload_problem(
             let problem = pod_events::find_problem(pod, data)?;
             let is_current = runs_template(pod, workload);
             let created = time(pod, "/metadata/creationTimestamp");
+
             // A missing program may also be corrected through a variable or a volume.
             let may_be_corrected = is_replaced
                 && problem.classify() == Some(PodFailure::Start)
@@ -47,6 +48,7 @@ pub(super) fn find_workload_problem(
             let permanent = problem.permanent && is_current && !may_be_corrected;
             let is_outdated =
                 !is_current || (is_replaced && !has_newest_template(pod, pods, workload));
+
             Some((
                 (permanent, !is_outdated, problem.severity, created),
                 PodProblem {
@@ -56,6 +58,7 @@ pub(super) fn find_workload_problem(
                 },
             ))
         });
+
     problems
         .max_by_key(|(rank, _)| *rank)
         .map(|(_, problem)| problem)

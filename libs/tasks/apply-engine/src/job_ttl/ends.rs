@@ -72,6 +72,7 @@ impl JobEndFinder {
             .filter(|o| view::is_job(o))
             .map(|o| (view::object_ref(o), o))
             .collect();
+
         for (namespace, task_namespace) in task_namespaces {
             let here = jobs
                 .iter()
@@ -79,6 +80,7 @@ impl JobEndFinder {
             let ended = task_namespace
                 .records
                 .record_job_ends(here.map(|(_, live)| *live));
+
             let wanted = all
                 .iter()
                 .filter(|desired| desired.is_job() && desired.object.namespace == *namespace);
@@ -87,12 +89,14 @@ impl JobEndFinder {
                 .record_deleted_jobs(gone, &mut task_namespace.records)
                 .await?
                 || ended;
+
             if has_changed && job_ends == JobEnds::Save {
                 self.parents
                     .save_records(&task_namespace.parent, &task_namespace.records)
                     .await?;
             }
         }
+
         Ok(())
     }
 
@@ -113,6 +117,7 @@ impl JobEndFinder {
                 .clone();
             Some((desired, job_record_key(&desired.object.name, &hash), job))
         });
+
         let (seen, open): (Vec<_>, Vec<_>) = open.partition(|(_, _, job): &(_, _, JobRecord)| {
             self.finished_jobs.get(&job.uid).is_some()
         });
@@ -126,6 +131,7 @@ impl JobEndFinder {
                 },
             );
         }
+
         let Some((first, ..)) = open.first() else {
             return Ok(found);
         };
@@ -136,6 +142,7 @@ impl JobEndFinder {
             .unwrap_or_default();
         let uids: BTreeSet<_> = open.iter().map(|(_, _, job)| job.uid.clone()).collect();
         let namespace = &first.object.namespace;
+
         // The last check is only the second choice for the start of the search. During a revert, it was a check of the
         // failed revision, and Jobs that only the live revision has may have been deleted before it.
         let mut deleted = self
@@ -147,6 +154,7 @@ impl JobEndFinder {
                 .await?;
         }
         let deleted = deleted.unwrap_or_default();
+
         for (desired, key, job) in open {
             let ended = match deleted.get(&job.uid) {
                 Some(last) => JobRecord {
@@ -159,6 +167,7 @@ impl JobEndFinder {
             };
             records.put_job(key, ended);
         }
+
         Ok(true)
     }
 
@@ -191,6 +200,7 @@ impl JobEndFinder {
         if version == 0 {
             return Ok(None);
         }
+
         let job = Kind::Job.definition();
         let selector = self.cluster.task.selector();
         let version = version.to_string();
@@ -201,6 +211,7 @@ impl JobEndFinder {
             ("resourceVersion", &version),
             ("timeoutSeconds", &seconds),
         ];
+
         match self
             .cluster
             .api
@@ -246,6 +257,7 @@ impl JobEndFinder {
             "involvedObject.kind=Job,involvedObject.name={}",
             desired.object.name
         );
+
         match self
             .cluster
             .api
@@ -317,5 +329,6 @@ async fn collect_deletions(
             _ => {}
         }
     }
+
     Ok(true)
 }

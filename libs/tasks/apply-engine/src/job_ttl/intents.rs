@@ -85,11 +85,13 @@ impl JobIntents {
                 )
             })
             .collect();
+
         let mut pending_jobs = BTreeMap::<String, PendingJobs>::new();
         for (desired, live) in pairs {
             let Some(ttl) = read_ttl(desired) else {
                 continue;
             };
+
             let namespace = &desired.object.namespace;
             let parent = &parents[namespace];
             let record = parent
@@ -103,6 +105,7 @@ impl JobIntents {
                 }
                 Some(_) => continue,
             };
+
             let pending = pending_jobs.entry(namespace.clone()).or_default();
             match self
                 .find_earlier_run(desired, live.as_ref(), ttl, parent, &intent)
@@ -117,6 +120,7 @@ impl JobIntents {
                 EarlierRun::Unknown(problem) => problems.push(problem),
             }
         }
+
         if problems.is_empty() {
             Ok(pending_jobs)
         } else {
@@ -173,6 +177,7 @@ impl JobIntents {
         else {
             return Ok(EarlierRun::None);
         };
+
         if let Some(job) = live
             .filter(|live| desired.has_spec_of(live))
             .map(JobRecord::from_live)
@@ -185,6 +190,7 @@ impl JobIntents {
                 EarlierRun::Unrecorded { began, job }
             });
         }
+
         // This command asks for a run of its own, whatever became of that of an earlier one.
         let is_of_earlier_command =
             desired.rerun == Rerun::Always && began + CLOCK_TOLERANCE < find_command_time(desired);
@@ -194,6 +200,7 @@ impl JobIntents {
         {
             return Ok(EarlierRun::None);
         }
+
         Ok(
             match self
                 .find_run_in_events(desired, began, &parent.records)
@@ -220,6 +227,7 @@ impl JobIntents {
                     && !records.has_job(view::text(event, "/involvedObject/uid"))
             })
             .collect();
+
         let complete = events
             .iter()
             .find_map(|e| parse_event_reason(view::text(e, "/reason")));

@@ -122,6 +122,7 @@ impl Predecessors<'_> {
                 desired.is_job() && is_hook(&desired.manifest) && !desired.may_be_replaced()
             })
             .collect();
+
         let mut waits = vec![];
         for (namespace, kinds) in kinds_by_namespace(hooks.iter().copied()) {
             let Some(successor) = hooks.iter().find(|hook| hook.object.namespace == namespace)
@@ -140,6 +141,7 @@ impl Predecessors<'_> {
                 waits.extend(running.map(|live| (*successor, live)));
             }
         }
+
         Ok(waits)
     }
 }

@@ -50,11 +50,13 @@ async fn read_log_end(cluster: &TaskApi, crash: &Crash) -> Option<(LogSource, St
         ("limitBytes", BYTES),
         ("previous", previous),
     ]);
+
     let mut parts = open_log(cluster.api.clone(), call);
     let mut log = vec![];
     while let Some(part) = parts.next().await {
         log.extend_from_slice(&part.ok()?);
     }
+
     // The kubelet sends this with the status 200 if it has removed the container.
     let is_gone = log.starts_with(b"unable to retrieve container logs");
     (!is_gone).then(|| (source, String::from_utf8_lossy(&log).into_owned()))

@@ -95,6 +95,7 @@ pub(super) fn follow_logs(
 ) -> BoxStream<'static, Bytes> {
     let mut follower = LogFollower::new(cluster.api.clone(), options.clone());
     let skipped = follower.open_logs(pods, Some(options.tail));
+
     let log_ended = follower.log_ended.clone();
     let lister = PodLister {
         cluster,
@@ -108,6 +109,7 @@ pub(super) fn follow_logs(
         Some((Event::Listed(lister.list_pods().await), lister))
     });
     follower.events.push(lists.boxed());
+
     let lines = stream::unfold(follower, |mut follower| async move {
         Some((follower.next_lines().await?, follower))
     });
@@ -161,6 +163,7 @@ fn may_get_pods(objects: &[ObjectStatus]) -> bool {
     if objects.iter().all(|status| status.reason == MISSING) {
         return false;
     }
+
     let is_job = |status: &ObjectStatus| {
         Kind::of(&status.object.api_version, &status.object.kind).can_complete()
     };
@@ -168,6 +171,7 @@ fn may_get_pods(objects: &[ObjectStatus]) -> bool {
         // An autoscaler or a schedule may start pods at any time.
         return true;
     }
+
     // After the last Job, nobody needs the other objects, such as workers with 0 replicas.
     let mut unfinished = objects
         .iter()
@@ -232,6 +236,7 @@ impl LogFollower {
                 // The API server does not respond. The next list may succeed.
                 Event::Listed(Err(StepError::Later(_) | StepError::LeaseEnds)) => continue,
             };
+
             if !lines.is_empty() {
                 return Some(lines);
             }
@@ -270,6 +275,7 @@ impl LogFollower {
             .count();
         let mut existing = BTreeSet::new();
         let mut skipped = 0;
+
         for pod in pods {
             let has_problem = find_pod_problem(pod).is_some();
             for source in LogSource::list(pod, &self.options.container) {
@@ -284,6 +290,7 @@ impl LogFollower {
                     .containers
                     .entry(key.clone())
                     .or_insert_with(|| FollowedContainer::new(source, tail));
+
                 let is_starting = !state.has_started && !has_problem;
                 if !container.needs_opening(state) || is_starting && first_tail.is_none() {
                     continue;
@@ -292,14 +299,17 @@ impl LogFollower {
                     skipped += 1;
                     continue;
                 }
+
                 open += 1;
                 self.events
                     .push(to_events(key, container.open(self.api.clone(), state)));
             }
         }
+
         self.has_prefix |= self.containers.len() > 1;
         self.containers
             .retain(|key, container| container.is_open || existing.contains(key));
+
         let is_new = skipped > 0 && !std::mem::replace(&mut self.has_reported_skipped, true);
         if is_new {
             describe_skipped(open + skipped)

@@ -40,6 +40,7 @@ impl PodSelection {
                 filter: PodFilter::OfObjects,
             });
         }
+
         let objects: Vec<_> = others
             .into_iter()
             .filter(|desired| desired.kind.template.is_some() && !is_check(&desired.manifest))
@@ -59,12 +60,14 @@ impl PodSelection {
                 return Err(no_logs_error("no_such_object", text));
             }
         };
+
         Ok(Self { objects, filter })
     }
 
     /// Returns the error for a selection without any container.
     pub(super) fn explain_missing_logs(&self, options: &LogOptions) -> StepError {
         let is_any_container = options.container.is_empty();
+
         match &self.filter {
             PodFilter::Name(pod) => {
                 let such = if is_any_container {
@@ -99,6 +102,7 @@ pub(super) async fn find_selected_pods(
             .map(|desired| desired.object.namespace.clone())
             .collect()
     };
+
     match &selection.filter {
         PodFilter::All => cluster.list_pods(namespaces()).await,
         PodFilter::Name(name) => {

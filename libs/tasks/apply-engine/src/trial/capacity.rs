@@ -78,6 +78,7 @@ pub(crate) async fn scale_up_originals(
         let Some(live) = cluster.get_object(&path, Accept::Object).await? else {
             continue;
         };
+
         // If only the task sets the number, the files ask for fewer pods.
         let is_autoscaled =
             replicas_managers(&live).any(|manager| manager != cluster.task.manager());
@@ -92,5 +93,6 @@ pub(crate) async fn scale_up_originals(
             has_scaled = true;
         }
     }
+
     Ok(has_scaled)
 }

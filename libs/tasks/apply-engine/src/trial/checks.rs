@@ -53,6 +53,7 @@ impl CheckRun {
             }) {
                 continue;
             }
+
             let services = list_manifests(rendered)
                 .into_iter()
                 .filter(|service| selects_workload(service, workload));
@@ -67,11 +68,13 @@ impl CheckRun {
                 &workload["spec"]["template"]["metadata"]["labels"],
                 rendered,
             );
+
             added.push(self.prepare_check(check, own.unwrap_or(&temporary.manifest), "update"));
             if own.is_none() && !added.contains(&temporary) {
                 added.push(temporary);
             }
         }
+
         (!added.is_empty()).then(|| Rendered {
             objects: [rendered.objects.clone(), added].concat(),
             ..rendered.clone()
@@ -97,6 +100,7 @@ impl CheckRun {
         }
         metadata["annotations"][CHECKED_ANNOTATION] = self.revision.to_string().into();
         metadata["annotations"][REPLACE] = "true".into();
+
         if let Some(spec) = job.manifest["spec"].as_object_mut() {
             // The result must not disappear before it is read.
             spec.remove("ttlSecondsAfterFinished");
@@ -106,6 +110,7 @@ impl CheckRun {
         }
         job.manifest["spec"]["template"]["metadata"]["annotations"][SUBMITTED_ANNOTATION] =
             self.created.to_string().into();
+
         let service = view::object_ref(service);
         let variables = [
             (
@@ -165,6 +170,7 @@ pub(super) fn build_service(
     let services = list_manifests(rendered)
         .into_iter()
         .filter(|service| selects_workload(service, workload));
+
     let mut ports = Vec::<Value>::new();
     for port in services
         .filter(|service| service["spec"]["clusterIP"] != "None")
@@ -182,12 +188,14 @@ pub(super) fn build_service(
             ports.push(port);
         }
     }
+
     let mut spec = if ports.is_empty() {
         json!({"clusterIP": "None"})
     } else {
         json!({"ports": ports})
     };
     spec["selector"] = selector.clone();
+
     let metadata = build_metadata(workload, view::text(workload, "/metadata/name"));
     add_object(json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}))
 }

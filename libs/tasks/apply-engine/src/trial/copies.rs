@@ -93,6 +93,7 @@ pub(super) fn copy_settings(
         let Some(pod) = manifest.pointer_mut(path) else {
             continue;
         };
+
         let mut rename = |kind, field: &mut Value, key: &str| {
             let setting =
                 refer_to_neighbour(&reader, kind, field[key].as_str().unwrap_or_default());
@@ -101,6 +102,7 @@ pub(super) fn copy_settings(
                 used.insert(setting);
             }
         };
+
         visit_references(pod, &mut rename);
         for secret in pod
             .get_mut("imagePullSecrets")
@@ -111,6 +113,7 @@ pub(super) fn copy_settings(
             rename(Kind::Secret, secret, "name");
         }
     }
+
     rendered
         .objects
         .iter()

@@ -57,6 +57,7 @@ pub(crate) async fn add_foreign_keys(
         if name.is_empty() {
             continue;
         }
+
         let original = cluster
             .get_object(
                 &object_path(desired.kind, &desired.object.namespace, name),
@@ -64,6 +65,7 @@ pub(crate) async fn add_foreign_keys(
             )
             .await?;
         desired.keep_values(original.as_ref(), &cluster.task);
+
         let original = original.unwrap_or_default();
         let manifest = &mut desired.manifest;
         let manager = cluster.task.manager();
@@ -77,6 +79,7 @@ pub(crate) async fn add_foreign_keys(
             }
         }
     }
+
     Ok(())
 }
 
@@ -90,6 +93,7 @@ pub(crate) async fn remove_copies(
     if remaining.are_serving {
         return Ok(remaining);
     }
+
     let selector = format!("{},{COPY_LABEL}", cluster.task.selector());
     for namespace in &namespaces {
         for service in cluster
@@ -103,6 +107,7 @@ pub(crate) async fn remove_copies(
         {
             restore_routing(cluster, &service).await?;
         }
+
         let copies = cluster
             .list_selected(Kind::Deployment.definition(), namespace, &selector)
             .await?;
@@ -113,6 +118,7 @@ pub(crate) async fn remove_copies(
                 .extend(drain_and_delete(cluster, copy).await?);
         }
     }
+
     // Pods need their settings and policies until they have ended.
     if remaining.objects.is_empty() {
         for namespace in &namespaces {
@@ -152,6 +158,7 @@ async fn drain_and_delete(
         }
         _ => {}
     }
+
     Ok(Some(ObjectStatus {
         object: view::object_ref(copy),
         health: Health::Progressing,
@@ -186,6 +193,7 @@ async fn delete_other_objects(
             _ => {}
         }
     }
+
     for kind in [Kind::Deployment, Kind::StatefulSet].map(Kind::definition) {
         let workloads = cluster
             .list(kind, namespace.to_owned(), Accept::Object)
@@ -198,6 +206,7 @@ async fn delete_other_objects(
                 .flat_map(list_settings),
         );
     }
+
     for kind in [
         Kind::Service,
         Kind::ConfigMap,
@@ -216,5 +225,6 @@ async fn delete_other_objects(
             }
         }
     }
+
     Ok(())
 }

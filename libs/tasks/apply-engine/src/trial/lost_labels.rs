@@ -19,6 +19,7 @@ pub(super) fn replace_labels(template: &mut Value, labels: &Value, others: &[&Va
         .into_iter()
         .flatten()
         .filter(|(key, _)| labels.get(key).is_none());
+
     for (index, (key, value)) in lost.enumerate() {
         let annotation = format!("marea.dev/label-{index}");
         let path = format!("metadata.annotations['{annotation}']");
@@ -33,6 +34,7 @@ pub(super) fn replace_labels(template: &mut Value, labels: &Value, others: &[&Va
             template["metadata"]["annotations"][annotation] = value.clone();
         }
     }
+
     for (pointer, attracts) in [
         ("/affinity/podAffinity", true),
         ("/affinity/podAntiAffinity", false),
@@ -81,12 +83,14 @@ pub(super) fn find_scheduling_obstacle(
             .filter(|selector| misses_copy(selector, read_pod_labels(original), labels))
             .collect::<Vec<_>>()
     };
+
     let own = list_broken(original);
     let avoided = others.iter().find(|other| {
         own.iter()
             .any(|selector| matches_labels(selector, read_pod_labels(other)))
             || !list_broken(other).is_empty()
     })?;
+
     let other = view::object_ref(avoided);
     Some(format!(
         "a required anti-affinity keeps its pods apart from those of {other} by a label that a copy lacks"

@@ -56,19 +56,23 @@ pub(crate) async fn plan_trial(
         let Some(copy) = plan_copy(cluster, &desired, strategy, rendered).await? else {
             continue;
         };
+
         if let RolloutStrategy::Canary { time, .. } = strategy {
             canary_time = canary_time.zip(time).map(|(longest, own)| longest.max(own));
         }
         copies.push(copy);
         originals.push(desired.manifest);
     }
+
     if copies.is_empty() {
         return Ok(None);
     }
+
     let policies = plan_policies(cluster, rendered, &copies, &originals).await?;
     let in_use = list_settings_in_use(cluster, rendered).await?;
     let early = choose_early_objects(rendered, plan, &originals, &in_use);
     let copied_settings = choose_copied_settings(plan, &early);
+
     let mut trial = Trial {
         step: TrialStep::StartingCopy,
         is_applied: false,
@@ -88,6 +92,7 @@ pub(crate) async fn plan_trial(
         holds_floor: true,
         scale_ups: 0,
     };
+
     trial.holds_floor = rendered
         .objects
         .iter()
@@ -278,6 +283,7 @@ async fn plan_policies(
             .list_selected(Kind::NetworkPolicy.definition(), namespace, &no_copies)
             .await?
             .items;
+
         // The revision's version of a policy replaces the live one.
         let mut policies: BTreeMap<_, _> = live
             .iter()
@@ -286,6 +292,7 @@ async fn plan_policies(
             .collect();
         policies
             .retain(|object, _| object.kind == "NetworkPolicy" && object.namespace == *namespace);
+
         let here: Vec<_> = copies
             .iter()
             .zip(originals)
@@ -304,6 +311,7 @@ async fn plan_policies(
             }
         }
     }
+
     Ok(planned)
 }
 
@@ -386,6 +394,7 @@ fn choose_early_objects(
         .iter()
         .flat_map(|original| list_dependencies(original, rendered))
         .collect();
+
     list_manifests(rendered)
         .into_iter()
         .filter(|manifest| {

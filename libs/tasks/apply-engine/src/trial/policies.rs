@@ -35,10 +35,12 @@ pub(super) fn extend_policy(policy: &Value, copies: &[(&PlannedCopy, &Value)]) -
         (!names.is_empty())
             .then(|| json!({"matchExpressions": [{"key": COPY_LABEL, "operator": "In", "values": names}]}))
     };
+
     let mut for_copies = policy["spec"].clone();
     // The pods of the policy need only the rules that let them talk to the copies.
     let mut for_peers = for_copies.clone();
     let mut has_peers = false;
+
     for (direction, side) in [("ingress", "from"), ("egress", "to")] {
         let mut added_rules = vec![];
         for rule in for_copies
@@ -51,6 +53,7 @@ pub(super) fn extend_policy(policy: &Value, copies: &[(&PlannedCopy, &Value)]) -
             let Some(Value::Array(peers)) = added.get_mut(side) else {
                 continue;
             };
+
             peers.retain_mut(|peer| {
                 select_copies(&peer["podSelector"])
                     .map(|copies| peer["podSelector"] = copies)
@@ -64,12 +67,14 @@ pub(super) fn extend_policy(policy: &Value, copies: &[(&PlannedCopy, &Value)]) -
                 added_rules.push(added);
             }
         }
+
         has_peers |= !added_rules.is_empty();
         for_peers
             .get_mut(direction)
             .into_iter()
             .for_each(|rules| *rules = json!(added_rules));
     }
+
     let for_copies = select_copies(&for_copies["podSelector"]).map(|selector| {
         for_copies["podSelector"] = selector;
         ("pods", for_copies)
@@ -112,6 +117,7 @@ pub(super) fn remove_closed_egress<'a>(
     let closed: Vec<_> = rules
         .extract_if(.., |rule| !is_open_to_tenants(rule))
         .collect();
+
     let selects = |policy: &Value, copy: &PlannedCopy| {
         matches_labels(&policy["spec"]["podSelector"], &copy.labels)
     };

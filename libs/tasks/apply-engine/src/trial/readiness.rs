@@ -83,6 +83,7 @@ impl Trial {
                 .get(&pod.uid)
                 .is_some_and(|first| pod.since != Some(*first))
         })?;
+
         let copy = format!("Deployment/{}", name_copy(&lost.original));
         let status = observation
             .objects
@@ -91,6 +92,7 @@ impl Trial {
         let cause = status
             .map(|status| format!(": {}", status.message))
             .unwrap_or_default();
+
         Some(
             Problem::error(
                 "copy_lost_readiness",

@@ -56,6 +56,7 @@ pub(crate) async fn prepare_routing(
     {
         label_pods(cluster, &copy.original).await?;
     }
+
     let switched = || {
         trial
             .copies
@@ -72,6 +73,7 @@ pub(crate) async fn prepare_routing(
         )
         .await;
     }
+
     let mut waiting = RemainingCopies::default();
     for copy in switched().filter(|copy| trial.step == TrialStep::Switching && !copy.has_new_ports)
     {
@@ -92,6 +94,7 @@ pub(crate) async fn prepare_routing(
             }
         }
     }
+
     Ok(waiting)
 }
 
@@ -108,6 +111,7 @@ pub(crate) async fn overlap_return(
             if own.is_empty() {
                 continue;
             }
+
             let label = if view::annotation(&service, OVERLAP_ANNOTATION).is_empty() {
                 COPY_LABEL
             } else {
@@ -116,6 +120,7 @@ pub(crate) async fn overlap_return(
             let Some(name) = service["spec"]["selector"][label].as_str() else {
                 continue;
             };
+
             let original = &refer_to_neighbour(&service, Kind::Deployment, name);
             let overlap = Overlap {
                 service: &service,
@@ -126,6 +131,7 @@ pub(crate) async fn overlap_return(
             overlap.select_both(cluster, own, &mut waiting).await?;
         }
     }
+
     Ok(waiting)
 }
 
@@ -173,6 +179,7 @@ impl Overlap<'_> {
         let Some(copy) = cluster.get_object(&path, Accept::Metadata).await? else {
             return Ok(());
         };
+
         let noted = view::annotation(self.service, OVERLAP_ANNOTATION)
             .parse::<Timestamp>()
             .ok();
@@ -183,6 +190,7 @@ impl Overlap<'_> {
         if end <= now || has_other_ports {
             return Ok(());
         }
+
         label_pods(cluster, self.original).await?;
         if noted.is_none() {
             rewrite_service(cluster, self.service, |manifest| {
@@ -192,6 +200,7 @@ impl Overlap<'_> {
             })
             .await?;
         }
+
         waiting.are_serving = true;
         if waiting.objects.iter().all(|known| known.object != object) {
             let message = format!(
@@ -258,6 +267,7 @@ async fn rewrite_service(
     let manager = cluster.task.manager();
     let mut manifest = fields::extract_manifest(&fields::applied_by(service, &manager), service);
     change(&mut manifest);
+
     let path = DesiredObject::from_live(Kind::Service.definition(), service).path();
     cluster
         .api

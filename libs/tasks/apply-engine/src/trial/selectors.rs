@@ -25,12 +25,14 @@ pub(super) fn choose_labels<'a>(
             reduced.as_object_mut().map(|labels| labels.remove(key));
             reduced
         });
+
         if matches_labels(&selector, &labels)
             && let Some(reduced) = reduced.find(|reduced| !matches_labels(&selector, reduced))
         {
             labels = reduced;
         }
     }
+
     labels[COPY_LABEL] = original["metadata"]["name"].clone();
     labels
 }

@@ -33,6 +33,7 @@ impl Trial {
                 ..rendered.clone()
             };
         }
+
         let mut on_trial: Vec<_> = self.policies.iter().cloned().map(add_object).collect();
         let mut real = vec![];
         for object in &rendered.objects {
@@ -41,6 +42,7 @@ impl Trial {
                 on_trial.push(self.copy_deployment(copy, object, rendered));
                 on_trial.extend(self.prepare_checks(copy, &object.manifest, rendered, run));
             }
+
             if let Some(switched) = self
                 .copies
                 .iter()
@@ -57,6 +59,7 @@ impl Trial {
                 on_trial.push(self.prepare_early_object(object, rendered));
             }
         }
+
         let settings = copy_settings(&mut on_trial, rendered, &self.copied_settings);
         Rendered {
             objects: [on_trial, settings, real].concat(),
@@ -98,6 +101,7 @@ impl Trial {
             annotations[NEW_PORTS_ANNOTATION] = "true".into();
         }
         self.keep_order(&original.manifest, &mut object.manifest, rendered);
+
         let spec = &mut object.manifest["spec"];
         spec["replicas"] = copy.replicas.into();
         spec["selector"] = json!({"matchLabels": {COPY_LABEL: copy.original.name}});
@@ -120,12 +124,14 @@ impl Trial {
         if !copy.has_checks {
             return vec![];
         }
+
         let service = build_service(original, &json!({COPY_LABEL: copy.original.name}), rendered);
         let step = match self.step {
             TrialStep::CheckingCopy => "copy",
             TrialStep::CheckingCanary if copy.is_canary => "canary",
             _ => return vec![service],
         };
+
         let checks = list_checks(rendered)
             .into_iter()
             .filter(|(_, workload)| *workload == original);
@@ -188,6 +194,7 @@ impl Trial {
                 annotations[NEW_SETTINGS_ANNOTATION] = "true".into();
             }
         }
+
         self.keep_order(&original.manifest, &mut object.manifest, rendered);
         object
     }

@@ -26,6 +26,7 @@ pub fn summarize_plan(
         .changes
         .iter()
         .filter(|change| matches!(change.change, ChangeKind::Create | ChangeKind::Replace));
+
     let checks = if is_tested {
         list_checks(rendered)
     } else {
@@ -43,6 +44,7 @@ pub fn summarize_plan(
             needs_approval: copy.is_canary && trial.canary_time.is_none(),
         })
     });
+
     PlanSummary {
         upgrade: false,
         replaced_pods: replaced.map(|workload| workload.to_string()).collect(),

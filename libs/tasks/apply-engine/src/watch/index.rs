@@ -55,6 +55,7 @@ impl HealthIndex {
         let first = !std::mem::replace(&mut self.listed, true);
         let mut before = std::mem::take(&mut self.digests);
         let mut changed = BTreeSet::new();
+
         for object in objects {
             self.record_end(object);
             let Some(ObjectDigest {
@@ -65,6 +66,7 @@ impl HealthIndex {
             else {
                 continue;
             };
+
             let known = before.remove(&uid);
             if known.as_ref() != Some(&entry) && !(first && is_healthy) {
                 changed.insert(entry.0.clone());
@@ -72,6 +74,7 @@ impl HealthIndex {
             }
             self.digests.insert(uid, entry);
         }
+
         changed.extend(before.into_values().map(|(task, _)| task));
         changed
     }
@@ -113,6 +116,7 @@ impl HealthIndex {
         let key = read_task_key(object)?;
         let uid = view::text(object, "/metadata/uid").to_owned();
         let manager = format!("marea-{}", key.id);
+
         let mut hasher = DefaultHasher::new();
         let mut has_other_writer = false;
         if view::controller(object).is_none() {
@@ -125,6 +129,7 @@ impl HealthIndex {
                     entry["manager"] != manager && entry["manager"] != "kube-controller-manager";
             }
         }
+
         if !self.follows_health() {
             let digest = ObjectDigest {
                 uid,
@@ -133,6 +138,7 @@ impl HealthIndex {
             };
             return (!parent::is_parent(object, &manager)).then_some(digest);
         }
+
         let mut typed = object.clone();
         typed["kind"] = self.kind.kind.into();
         typed["apiVersion"] = self.kind.api_version().into();
@@ -142,6 +148,7 @@ impl HealthIndex {
             && problem.is_none()
             && !health::is_new_pod(&typed)
             && !has_other_writer;
+
         (
             &assessment.reason,
             &assessment.message,
@@ -153,6 +160,7 @@ impl HealthIndex {
         for container in view::list(object, "/status/containerStatuses") {
             container["containerID"].hash(&mut hasher);
         }
+
         Some(ObjectDigest {
             uid,
             entry: (key, hasher.finish()),

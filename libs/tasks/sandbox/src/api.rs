@@ -164,12 +164,14 @@ impl Call {
                 "the object of {version}, Kind={kind} does not match {plural}, which takes {expected}, Kind={kind_expected}"
             )));
         }
+
         let namespace = text(&self.body, "metadata.namespace");
         if !namespace.is_empty() && namespace != self.namespace {
             return Err(Failure::bad_request(
                 "the namespace of the provided object does not match the namespace sent on the request",
             ));
         }
+
         let name = text(&self.body, "metadata.name");
         if !name.is_empty() && !self.name.is_empty() && name != self.name {
             return Err(Failure::bad_request(format!(
@@ -177,6 +179,7 @@ impl Call {
                 self.name
             )));
         }
+
         Ok(())
     }
 
@@ -185,6 +188,7 @@ impl Call {
         if !self.resource.namespaced {
             return Ok(());
         }
+
         let kind = crate::resource::resource_of_kind("Namespace");
         let Some(namespace) = store.get(&Key::new(kind, "", &self.namespace)) else {
             return Err(Failure::not_found(kind, &self.namespace));
@@ -192,6 +196,7 @@ impl Call {
         if text(namespace, "metadata.deletionTimestamp").is_empty() {
             return Ok(());
         }
+
         let name = &self.namespace;
         let why = format!(
             "unable to create new content in namespace {name} because it is being terminated"
@@ -218,6 +223,7 @@ fn reply_to_write(
         "metadata.resourceVersion",
         (store.version() + 1).to_string(),
     );
+
     let object = Arc::new(object);
     let write = Write {
         key: Key::of_object(resource, &object),

@@ -53,6 +53,7 @@ impl Cluster {
             changes: options.history,
             bytes: options.history_bytes,
         };
+
         let mut store = Store::new(history, restored.version, options.archive.clone());
         let mut controllers = Controllers::default();
         restore_objects(&mut store, &mut controllers, &restored.objects);
@@ -63,6 +64,7 @@ impl Cluster {
             .list(resource_of_kind("Namespace"), "")
             .next()
             .is_none();
+
         let cluster = Self {
             durable: watch::Sender::new(store.version()),
             state: Mutex::new(ClusterState {
@@ -77,6 +79,7 @@ impl Cluster {
             saving: tokio::sync::Mutex::default(),
             wake: Notify::new(),
         };
+
         if is_new {
             cluster.create_namespaces();
         }
@@ -176,15 +179,18 @@ impl Cluster {
             self.publish_durable(version);
             return Ok(());
         };
+
         let _lock = self.saving.lock().await;
         if self.durable_version() >= version {
             return Ok(());
         }
+
         let (changes, saved_version) = {
             let state = self.state.lock();
             (state.unsaved.clone(), state.store.version())
         };
         journal.append(&changes).await?;
+
         let mut state = self.state.lock();
         // Dropped only now: if the caller is cancelled during the write, the next one writes them again.
         state.unsaved.drain(..changes.len());
@@ -307,6 +313,7 @@ impl ClusterState {
             };
             let plan = self.controllers.reconcile(&self.store, &key, context);
             self.store.drop_copies();
+
             let mut refusal = None;
             for call in &plan.calls {
                 if let Err(failure) = self.execute_call(call, context) {
@@ -317,6 +324,7 @@ impl ClusterState {
                     refusal = Some(failure.message);
                 }
             }
+
             self.controllers
                 .schedule_next(&key, plan.next_run, refusal, context.now);
         }

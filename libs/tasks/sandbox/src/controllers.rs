@@ -111,6 +111,7 @@ impl Controllers {
     /// Queues every object that a change affects. `orphans` are the objects that lack an owner because of it.
     pub(crate) fn enqueue_affected(&mut self, change: &ChangeRecord, orphans: &[Key]) {
         self.enqueue(&change.key);
+
         let namespace = &change.key.namespace;
         for object in change.before.iter().chain([&change.after]) {
             items(object, "metadata.ownerReferences")
@@ -122,6 +123,7 @@ impl Controllers {
                 .filter_map(|v| claims::claim_of_volume(v, namespace))
                 .for_each(|k| self.enqueue(&k));
         }
+
         if change.removed {
             orphans.iter().for_each(|key| self.enqueue(key));
             self.enqueue(&Key::new(resource_of_kind("Namespace"), "", namespace));
@@ -181,6 +183,7 @@ impl Controllers {
         if let Some(plan) = garbage::collect_garbage(view, key, object) {
             return plan;
         }
+
         let resource = key.resource();
         match resource.id {
             Kind::Pod => kubelet::reconcile(view, key, object, &mut self.memory),
@@ -332,12 +335,14 @@ fn report_event(
         crate::api::derive_suffix(&format!("{uid}{reason}{message}"))
     );
     let event_key = Key::new(resource_of_kind("Event"), &key.namespace, &name);
+
     if let Some(earlier) = view.store.get(&event_key) {
         let mut event = Value::clone(earlier);
         put(&mut event, "count", int(earlier, "count", 1) + 1);
         put(&mut event, "lastTimestamp", now);
         return Call::new(Verb::Update, &event_key, source).with_body(event);
     }
+
     let involved = json!({
         "kind": key.resource().kind, "apiVersion": key.resource().api_version(), "namespace": &*key.namespace,
         "name": &*key.name, "uid": uid,

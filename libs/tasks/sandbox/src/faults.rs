@@ -104,11 +104,13 @@ impl FaultPicker {
             (Fault::ResetBefore, faults.reset_before),
             (Fault::ResetAfter, faults.reset_after),
         ];
+
         let mut left: f64 = random.random();
         let fault = probabilities.into_iter().find(|(_, probability)| {
             left -= probability;
             left < 0.0
         });
+
         let latency = faults.latency.mul_f64(random.random());
         (
             fault.map_or(Fault::None, |(fault, _)| fault),
@@ -164,6 +166,7 @@ where
         let ready = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, ready);
         let (fault, faults, latency) = self.picker.pick_fault();
+
         Box::pin(async move {
             tokio::time::sleep(latency).await;
             let failure = |code, reason, text: &str| Failure {
@@ -171,6 +174,7 @@ where
                 reason,
                 ..Failure::internal(text)
             };
+
             match fault {
                 Fault::TooMany => Ok(refusal_response(&failure(
                     429,

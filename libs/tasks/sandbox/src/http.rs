@@ -93,6 +93,7 @@ async fn handle_request(
 ) -> Result<Response<ResponseBody>, Failure> {
     let (head, body) = request.into_parts();
     let query = Query::parse(head.uri.query().unwrap_or_default());
+
     let accept = head
         .headers
         .get(header::ACCEPT)
@@ -113,10 +114,12 @@ async fn handle_request(
     let manager = query
         .get("fieldManager")
         .map_or_else(|| agent_name(agent), str::to_owned);
+
     let bytes = body
         .collect_bytes()
         .await
         .map_err(|e| Failure::bad_request(e.to_string()))?;
+
     match route::parse_path(head.uri.path(), &accept, &|| {
         cluster.read_store(crate::resource::list_custom)
     })? {
@@ -209,6 +212,7 @@ impl ObjectRequest {
             } else {
                 method == Method::DELETE
             };
+
         match (method, self.target.subresource.as_str()) {
             (&Method::GET, "log") => logs::answer_log(cluster, &self.target, &self.query),
             (&Method::GET, _) if named => self.get_object(cluster).await,
@@ -274,6 +278,7 @@ impl ObjectRequest {
                 )));
             }
         };
+
         let subresource = match self.target.subresource.as_str() {
             "status" => "status",
             "scale" => "scale",
@@ -284,6 +289,7 @@ impl ObjectRequest {
             Verb::Apply { .. } => self.query.get("fieldManager").unwrap_or_default(),
             _ => self.manager.as_str(),
         };
+
         let call = Call::new(verb, &self.target.key(), manager)
             .with_body(body)
             .with_subresource(subresource);
@@ -327,6 +333,7 @@ impl ObjectRequest {
                 )));
             }
         };
+
         let body = parse_body(&self.bytes)?;
         self.write_object(cluster, verb, body).await
     }
@@ -349,10 +356,12 @@ impl ObjectRequest {
             dry_run: call.dry_run || options["dryRun"][0] == "All",
             ..call
         };
+
         if !self.target.name.is_empty() {
             let reply = cluster.execute_call(&call).await?;
             return Ok(json_response(reply.code, &self.as_requested(&reply.body)));
         }
+
         let (objects, mut document) = list::select_objects(cluster, self).await?;
         for object in &objects {
             let call = Call {
@@ -364,6 +373,7 @@ impl ObjectRequest {
                 _ => {}
             }
         }
+
         document["items"] = objects.iter().map(|o| self.as_requested(o)).collect();
         Ok(json_response(200, &document))
     }

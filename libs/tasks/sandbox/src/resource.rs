@@ -63,6 +63,7 @@ const fn accepted(id: Kind) -> Resource {
         }
         PodMode::Scheduled => Some("spec.jobTemplate.spec.template"),
     };
+
     Resource {
         id,
         group: definition.group,

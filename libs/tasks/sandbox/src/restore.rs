@@ -62,6 +62,7 @@ pub(crate) fn restore_archived(
     {
         restore_resource(store, controllers, archive, resource);
     }
+
     let archived = expect_read(archive.find_keys(TO_RECONCILE..=TO_RECONCILE));
     archived
         .iter()

@@ -38,12 +38,14 @@ impl Selection {
         let labels = labels.ok_or_else(|| {
             Failure::bad_request("unable to parse requirement of the label selector")
         })?;
+
         let fields = fields
             .split(',')
             .filter(|f| !f.is_empty())
             .map(parse_field)
             .collect::<Option<Vec<_>>>();
         let fields = fields.ok_or_else(|| Failure::bad_request("invalid field selector"))?;
+
         if let Some((name, ..)) = fields
             .iter()
             .find(|(name, ..)| !is_supported_field(resource, name))
@@ -170,6 +172,7 @@ fn parse_requirement(text: &str) -> Option<Requirement> {
         Some(inner.split(',').map(|v| v.trim().to_owned()).collect())
     };
     let key = |k: &str| k.trim().to_owned();
+
     if let Some((k, v)) = text.split_once("!=") {
         return Some(Requirement::NotIn(key(k), one(v)));
     }

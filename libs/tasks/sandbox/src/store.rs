@@ -213,10 +213,12 @@ impl Store {
         let is_listed = |key: &Key| {
             key.resource == index && (namespace.is_empty() || &*key.namespace == namespace)
         };
+
         let listed = resident.filter(|key| is_listed(key));
         let mut found: Vec<_> = listed
             .filter_map(|key| self.objects.get_entry(key))
             .collect();
+
         if archive::is_archived(resource) {
             let keys = self.objects.find_archived_keys(archived);
             found.extend(
@@ -274,6 +276,7 @@ impl Store {
         if let Some((_, old)) = self.objects.get_resident(&key) {
             self.indexes.remove_object(&key, old);
         }
+
         let after = object
             .clone()
             .or_else(|| before.clone().map(|old| with_version(&old, self.version)));
@@ -282,6 +285,7 @@ impl Store {
             Some(new) => self.insert_object(&key, new, self.version),
             None => self.objects.remove(&key, self.version),
         }
+
         let bytes = estimated_size(&after);
         self.log_bytes += bytes;
         self.log.push_back(ChangeRecord {

@@ -19,10 +19,12 @@ pub(super) fn apply_object(
     check_request(call)?;
     let rule = MergeRule::for_type(call.resource.schema());
     check_schema(call, rule)?;
+
     let live = store.get(&call.key());
     if live.is_none() && !call.subresource.is_empty() {
         return Err(Failure::not_found(call.resource, &call.name));
     }
+
     let nothing = json!({});
     let before = live.map_or(&nothing, |live| &**live);
     let entry = ManagerEntry::new(
@@ -40,11 +42,13 @@ pub(super) fn apply_object(
         (entry, &context.format_now()),
         force,
     )?;
+
     let mut new = new.unwrap_or_else(|| before.clone());
     validate::check_base64(&new)
         .map_err(|why| Failure::internal(format!("failed to convert new object: {why}")))?;
     normalize::normalize_object(call.resource, &mut new);
     defaults::set_defaults(call.resource, &mut new);
+
     match live {
         Some(live) => update::finish_update(store, call, live, new, &managers),
         None => create_applied(store, call, new, &managers, context),
@@ -93,6 +97,7 @@ fn check_request(call: &Call) -> Result<(), Failure> {
             "Object 'Kind' or 'apiVersion' is missing in the applied configuration",
         ));
     }
+
     let given = text(&call.body, "apiVersion");
     let expected = call.resource.api_version();
     if given != expected {
@@ -101,6 +106,7 @@ fn check_request(call: &Call) -> Result<(), Failure> {
         );
         return Err(Failure::bad_request(message));
     }
+
     if !at(&call.body, "metadata.managedFields").is_null() {
         return Err(Failure::bad_request("metadata.managedFields must be nil"));
     }
@@ -112,6 +118,7 @@ fn check_request(call: &Call) -> Result<(), Failure> {
             ..Failure::bad_request(message)
         });
     }
+
     call.check_names()
 }
 

@@ -27,10 +27,12 @@ pub(super) fn create_object(
     if call.name.is_empty() && !generate.is_empty() {
         call.name = names::generate_name(generate, &context.new_uid(store));
     }
+
     if call.strict {
         validate::refuse_unknown_fields(call.resource, &call.body)?;
     }
     call.check_namespace(store)?;
+
     let mut object = call.body.clone();
     validate::check_types(call.resource, &object)
         .and_then(|()| validate::check_base64(&object))
@@ -40,10 +42,12 @@ pub(super) fn create_object(
                 call.resource.kind, call.resource.version, call.resource.kind
             ))
         })?;
+
     remove(&mut object, "metadata.managedFields");
     normalize::normalize_object(call.resource, &mut object);
     set_identity(&call, &mut object);
     defaults::set_defaults(call.resource, &mut object);
+
     let entry = ManagerEntry::new(&call.manager, false, &call.resource.api_version(), "");
     let managers = record_creator(&call, &object, entry, context);
     finish_creation(store, &call, object, &managers, context)
@@ -95,6 +99,7 @@ pub(super) fn finish_creation(
     if !call.name.is_empty() && store.get(&call.key()).is_some() {
         return Err(Failure::already_exists(call.resource, &call.name));
     }
+
     for field in [
         "deletionTimestamp",
         "deletionGracePeriodSeconds",
@@ -108,6 +113,7 @@ pub(super) fn finish_creation(
             "resourceVersion should not be set on objects to be created",
         ));
     }
+
     put(&mut object, "metadata.uid", context.new_uid(store));
     put(
         &mut object,
@@ -120,10 +126,12 @@ pub(super) fn finish_creation(
         let labels = at(&object, "spec.template.metadata.labels").clone();
         put(&mut object, "metadata.labels", labels);
     }
+
     let causes = validate::validate_new(call.resource, &object);
     if !causes.is_empty() {
         return Err(Failure::invalid(call.resource, &call.name, &causes));
     }
+
     if !managers.0.is_empty() {
         put(&mut object, "metadata.managedFields", managers.to_json());
     }

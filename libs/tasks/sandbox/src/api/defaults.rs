@@ -16,6 +16,7 @@ pub(super) fn set_defaults(resource: &Resource, object: &mut Value) {
     if let Some(template) = resource.template.filter(|path| !path.is_empty()) {
         workload::set_template_defaults(template, object);
     }
+
     match resource.id {
         Kind::Pod => pod::set_pod_defaults(object),
         Kind::Deployment => workload::set_deployment_defaults(object),
@@ -66,6 +67,7 @@ fn set_service_defaults(object: &mut Value) {
     } else {
         remove(object, "spec.sessionAffinityConfig");
     }
+
     for port in items_mut(object, "spec.ports") {
         put_default(port, "protocol", "TCP");
         let target = at(port, "targetPort");
@@ -73,6 +75,7 @@ fn set_service_defaults(object: &mut Value) {
             *get_or_insert(port, "targetPort") = at(port, "port").clone();
         }
     }
+
     let kind = text(object, "spec.type").to_owned();
     let is_external = matches!(&*kind, "NodePort" | "LoadBalancer")
         || !items(object, "spec.externalIPs").is_empty();
@@ -85,6 +88,7 @@ fn set_service_defaults(object: &mut Value) {
     if kind == "LoadBalancer" {
         put_default(object, "spec.allocateLoadBalancerNodePorts", true);
     }
+
     put_default(object, "status.loadBalancer", json!({}));
 }
 
@@ -98,6 +102,7 @@ fn set_autoscaler_defaults(object: &mut Value) {
             json!([{"type": "Resource", "resource": {"name": "cpu", "target": target}}]),
         );
     }
+
     if at(object, "spec.behavior").is_object() {
         let percent = json!({"type": "Percent", "value": 100, "periodSeconds": 15});
         let pods = json!({"type": "Pods", "value": 4, "periodSeconds": 15});
@@ -115,6 +120,7 @@ fn set_autoscaler_defaults(object: &mut Value) {
         put_default(object, "spec.behavior.scaleUp.selectPolicy", "Max");
         put_default(object, "spec.behavior.scaleDown.selectPolicy", "Max");
     }
+
     put_default(object, "status.desiredReplicas", 0);
 }
 
@@ -131,6 +137,7 @@ fn set_network_policy_defaults(object: &mut Value) {
             },
         );
     }
+
     for direction in ["spec.ingress", "spec.egress"] {
         for rule in items_mut(object, direction) {
             items_mut(rule, "ports")

@@ -73,6 +73,7 @@ impl DeleteOptions {
             (None, Some(false)) => Some(Propagation::Background),
             (None, None) => None,
         };
+
         let grace = at(body, "gracePeriodSeconds").as_i64();
         Ok(Self {
             uid: given("preconditions.uid"),
@@ -98,17 +99,20 @@ pub(super) fn delete_object(
         ));
     }
     check_preconditions(call, live, options)?;
+
     let propagation = options
         .propagation
         .unwrap_or(default_propagation(call.resource.id, live));
     let mut object = Value::clone(live);
     set_propagation_finalizer(&mut object, propagation);
     let grace = grace_period(call.resource.id, live, options);
+
     // A Namespace stays until its controller has deleted the objects in it.
     let has_content = call.resource.is("Namespace") && !items(live, "spec.finalizers").is_empty();
     if grace == 0 && items(&object, "metadata.finalizers").is_empty() && !has_content {
         return Ok(reply_to_removal(call, live));
     }
+
     mark_deleted(&mut object, grace, context);
     if has_content {
         put(&mut object, "status.phase", "Terminating");
@@ -120,6 +124,7 @@ pub(super) fn delete_object(
             write: None,
         });
     }
+
     Ok(reply_to_write(store, call.resource, 200, object))
 }
 
@@ -132,6 +137,7 @@ fn check_preconditions(call: &Call, live: &Value, options: &DeleteOptions) -> Re
         );
         return Err(Failure::conflict(call.resource, &call.name, &why));
     }
+
     let recorded = text(live, "metadata.resourceVersion");
     if let Some(version) = options
         .version
@@ -144,6 +150,7 @@ fn check_preconditions(call: &Call, live: &Value, options: &DeleteOptions) -> Re
         );
         return Err(Failure::conflict(call.resource, &call.name, &why));
     }
+
     Ok(())
 }
 
@@ -232,6 +239,7 @@ fn reply_to_removal(call: &Call, live: &std::sync::Arc<Value>) -> Reply {
             write,
         };
     }
+
     let mut details =
         json!({"name": call.name, "kind": call.resource.plural, "uid": at(live, "metadata.uid")});
     if !call.resource.group.is_empty() {

@@ -25,6 +25,7 @@ pub(super) fn admit_pod(
     } else {
         generated
     };
+
     if store
         .get(&Key::new(
             resource_of_kind("ServiceAccount"),
@@ -38,6 +39,7 @@ pub(super) fn admit_pod(
         );
         return Err(Failure::forbidden(resource, name, &why));
     }
+
     put(pod, "spec.serviceAccount", account);
     add_tolerations(pod);
     put_default(pod, "spec.priority", 0);
@@ -79,6 +81,7 @@ fn quality_of_service(pod: &Value) -> &'static str {
         let limit = quantity("resources.limits");
         limit.is_some() && quantity("resources.requests") == limit
     };
+
     let has_resources = containers().any(|c| {
         entries(c, "resources.requests")
             .chain(entries(c, "resources.limits"))

@@ -26,6 +26,7 @@ pub(super) fn prepare_creation(
     if let Some(new_status) = resource.status {
         put(object, "status", new_status());
     }
+
     match resource.id {
         Kind::Other if resource.is("Namespace") => {
             put(object, "spec.finalizers", json!(["kubernetes"]))
@@ -53,6 +54,7 @@ pub(super) fn prepare_creation(
         Kind::PersistentVolumeClaim => prepare_claim(object),
         _ => {}
     }
+
     Ok(())
 }
 
@@ -100,6 +102,7 @@ pub(super) fn prepare_update(
     if subresource.is_empty() {
         keep_fields_of_kind(store, resource, live, new);
     }
+
     // A Deployment's annotations are copied to its ReplicaSets, so a change of them counts.
     let annotated = resource.id == Kind::Deployment
         && at(live, "metadata.annotations") != at(new, "metadata.annotations");

@@ -35,6 +35,7 @@ fn assign_cluster_ip(store: &Store, service: &mut Value) {
         "spec.clusterIPs",
         json!([text(service, "spec.clusterIP")]),
     );
+
     let headless =
         text(service, "spec.clusterIP") == "None" && at(service, "spec.selector").is_null();
     put_default(
@@ -86,6 +87,7 @@ fn assign_node_ports(store: &Store, service: &mut Value) {
     if !needs_ports {
         return;
     }
+
     let seed = text(service, "metadata.uid").to_owned();
     let mut own = node_ports_of(service);
     let span = NODE_PORTS.end - NODE_PORTS.start;
@@ -129,6 +131,7 @@ pub(super) fn keep_addresses(store: &Store, live: &Value, service: &mut Value) {
             put_default(service, &path, at(live, &path).clone());
         }
     }
+
     if is_external(live) && is_external(service) {
         keep_node_ports(live, service);
     } else if is_external(live) {
@@ -138,6 +141,7 @@ pub(super) fn keep_addresses(store: &Store, live: &Value, service: &mut Value) {
         remove(service, "spec.externalTrafficPolicy");
         remove(service, "spec.allocateLoadBalancerNodePorts");
     }
+
     assign_node_ports(store, service);
 }
 

@@ -40,6 +40,7 @@ pub(super) fn patch_object(
     if call.subresource == "scale" {
         return scale_object(store, call, live, context);
     }
+
     let mut new = Value::clone(live);
     merge_patch(&mut new, &call.body);
     let patched = Call {
@@ -50,6 +51,7 @@ pub(super) fn patch_object(
     if call.strict {
         validate::refuse_unknown_fields(call.resource, &new)?;
     }
+
     update_object(store, call, live, new, context)
 }
 
@@ -81,6 +83,7 @@ fn scale_object(
         scale = scale_of(live);
         merge_patch(&mut scale, &call.body);
     }
+
     let mut new = Value::clone(live);
     put(
         &mut new,
@@ -92,6 +95,7 @@ fn scale_object(
     if let version @ Value::String(_) = at(&scale, "metadata.resourceVersion") {
         put(&mut new, "metadata.resourceVersion", version.clone());
     }
+
     let mut reply = update_object(store, call, live, new, context)?;
     reply.body = Arc::new(scale_of(&reply.body));
     Ok(reply)
@@ -109,11 +113,13 @@ pub(crate) fn scale_of(object: &Value) -> Value {
     ] {
         metadata[field] = at(object, &format!("metadata.{field}")).clone();
     }
+
     let selector = format_selector(at(object, "spec.selector"));
     let mut scale = json!({
         "kind": "Scale", "apiVersion": "autoscaling/v1", "metadata": metadata, "spec": {},
         "status": {"replicas": int(object, "status.replicas", 0), "selector": selector},
     });
+
     let replicas = int(object, "spec.replicas", 0);
     if replicas != 0 {
         put(&mut scale, "spec.replicas", replicas);
@@ -137,11 +143,13 @@ fn update_object(
     } else if call.subresource.is_empty() && !items(&new, "metadata.managedFields").is_empty() {
         managers = Managers::of_object(&new);
     }
+
     validate::check_types(call.resource, &new)
         .and_then(|()| validate::check_base64(&new))
         .map_err(Failure::bad_request)?;
     normalize::normalize_object(call.resource, &mut new);
     defaults::set_defaults(call.resource, &mut new);
+
     if managers != Managers::default() {
         let entry = ManagerEntry::new(
             &call.manager,
@@ -155,6 +163,7 @@ fn update_object(
             (entry, &context.format_now()),
         );
     }
+
     finish_update(store, call, live, new, &managers)
 }
 
@@ -169,10 +178,12 @@ pub(super) fn finish_update(
     check_identity(call, live, &new)?;
     keep_system_fields(live, &mut new);
     prepare::prepare_update(store, call.resource, call.subresource, live, &mut new);
+
     let causes = validate::validate_change(call.resource, call.subresource, live, &new);
     if !causes.is_empty() {
         return Err(Failure::invalid(call.resource, &call.name, &causes));
     }
+
     let body = managers.to_json();
     if body.as_array().is_none_or(Vec::is_empty) {
         remove(&mut new, "metadata.managedFields");
@@ -186,6 +197,7 @@ pub(super) fn finish_update(
             write: None,
         });
     }
+
     let is_removed = !text(&new, "metadata.deletionTimestamp").is_empty()
         && items(&new, "metadata.finalizers").is_empty()
         && int(&new, "metadata.deletionGracePeriodSeconds", 0) == 0
@@ -216,6 +228,7 @@ fn check_identity(call: &Call, live: &Value, new: &Value) -> Result<(), Failure>
             &[cause.clone(), cause],
         ));
     }
+
     let version = text(new, "metadata.resourceVersion");
     if version.is_empty() && matches!(call.resource.kind, "Lease" | "PodDisruptionBudget") {
         let cause = Cause::invalid(
@@ -229,6 +242,7 @@ fn check_identity(call: &Call, live: &Value, new: &Value) -> Result<(), Failure>
         let why = "the object has been modified; please apply your changes to the latest version and try again";
         return Err(Failure::conflict(call.resource, &call.name, why));
     }
+
     Ok(())
 }
 

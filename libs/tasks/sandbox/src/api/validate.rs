@@ -85,6 +85,7 @@ fn validate_name(resource: &Resource, object: &Value, causes: &mut Vec<Cause>) {
         ));
         return;
     }
+
     let (fits, format_name) = match resource.names {
         NameRule::Label => (names::is_label(name), "a lowercase RFC 1123 label"),
         NameRule::Label1035 => (names::is_service_name(name), "a DNS-1035 label"),
@@ -98,6 +99,7 @@ fn validate_name(resource: &Resource, object: &Value, causes: &mut Vec<Cause>) {
             format!("{format_name} must consist of lower case alphanumeric characters or '-'");
         causes.push(Cause::invalid("metadata.name", &name.into(), &detail));
     }
+
     let limit = if let NameRule::ShortSubdomain(limit) = resource.names {
         limit
     } else {

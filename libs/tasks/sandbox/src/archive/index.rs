@@ -74,6 +74,7 @@ fn object_rows(key: &Key, object: &Value) -> Vec<IndexRow> {
     if !is_archived(resource) {
         return vec![];
     }
+
     let labels = entries(object, "metadata.labels").map(|(label, value)| {
         label_entry(
             resource,
@@ -85,6 +86,7 @@ fn object_rows(key: &Key, object: &Value) -> Vec<IndexRow> {
         .map(|owner| owner_entry(text(owner, "uid")));
     let needs_controller =
         !is_passive(resource) || !text(object, "metadata.deletionTimestamp").is_empty();
+
     let key = key.to_text();
     labels
         .chain(owners)
@@ -105,6 +107,7 @@ pub(crate) fn index_change(change: &ChangeRecord, orphans: &[Key]) -> IndexChang
     } else {
         rows(&change.after)
     };
+
     let mut removed: Vec<_> = before
         .iter()
         .filter(|row| !after.contains(row))
@@ -115,6 +118,7 @@ pub(crate) fn index_change(change: &ChangeRecord, orphans: &[Key]) -> IndexChang
     if removed.iter().any(|row| row.entry.starts_with(OWNER)) && !after.contains(&handled) {
         removed.push(handled);
     }
+
     let orphans = orphans
         .iter()
         .filter(|key| is_archived(key.resource()))

@@ -32,8 +32,10 @@ pub(super) fn reconcile(
         plan.reconcile_at(next);
         return plan;
     }
+
     memory.evaluated.insert(uid.to_owned(), view.now());
     plan.reconcile_at(view.now() + SYNC_PERIOD);
+
     let kind = text(object, "spec.scaleTargetRef.kind");
     let name = text(object, "spec.scaleTargetRef.name");
     let resource = RESOURCES.iter().find(|r| r.kind == kind && r.scale);
@@ -59,6 +61,7 @@ pub(super) fn reconcile(
         );
         return plan;
     };
+
     let current = int(&target, "spec.replicas", 1);
     let used = cpu_usage(view, &target, &key.namespace);
     let goal = target_usage(object);
@@ -72,6 +75,7 @@ pub(super) fn reconcile(
     } else {
         limit_replicas(object, current, stable)
     };
+
     if desired != current {
         let mut scale = crate::api::scale_of(&target);
         put(&mut scale, "spec.replicas", desired);
@@ -81,6 +85,7 @@ pub(super) fn reconcile(
                 .with_subresource("scale"),
         );
     }
+
     let status = build_status(view, object, (current, desired), used);
     plan.set_status(key, object, status);
     plan
@@ -136,6 +141,7 @@ fn stabilize_replicas(
         DOWN_WINDOW,
     );
     let from = now - SignedDuration::from_secs(window);
+
     let all = memory.recommended.entry(uid.to_owned()).or_default();
     all.retain(|(at, _)| *at >= from);
     all.push((now, wanted));
@@ -164,6 +170,7 @@ fn build_status(
     let condition = |kind: &str, status: &str, reason: &str, message: &str| {
         new_condition(object, kind, status, (reason, message), now)
     };
+
     let active = match used {
         _ if current == 0 => {
             let message = "scaling is disabled since the replica count of the target is zero";
@@ -182,6 +189,7 @@ fn build_status(
             "no pod reports its CPU usage",
         ),
     };
+
     let bounded = desired == int(object, "spec.maxReplicas", 1)
         || desired == int(object, "spec.minReplicas", 1);
     let limited = if bounded {
@@ -199,12 +207,14 @@ fn build_status(
             "the desired count is within the acceptable range",
         )
     };
+
     let able = condition(
         "AbleToScale",
         "True",
         "ReadyForNewScale",
         "recommended size matches current size",
     );
+
     let mut status = json!({
         "currentReplicas": current, "desiredReplicas": desired, "conditions": [able, active, limited],
     });
@@ -214,6 +224,7 @@ fn build_status(
             "type": "Resource", "resource": {"name": "cpu", "current": {"averageUtilization": share, "averageValue": "0"}},
         }]);
     }
+
     let held = parse_time(object, "status.lastScaleTime").map(format_time);
     if let Some(scaled) = if desired == current {
         held

@@ -35,6 +35,7 @@ pub(super) fn reconcile(view: View, key: &Key, claim: &Value) -> Reconciliation 
         .list(resource_of_kind("Pod"), &key.namespace)
         .map(|(_, pod)| pod)
         .filter(|pod| claims_of_pod(pod).any(|name| name == &*key.name));
+
     if is_terminating(claim) {
         if !users.any(|pod| !pods::has_ended(pod)) {
             plan.calls
@@ -42,6 +43,7 @@ pub(super) fn reconcile(view: View, key: &Key, claim: &Value) -> Reconciliation 
         }
         return plan;
     }
+
     let is_scheduled = users.any(|pod| {
         !text(pod, "spec.nodeName").is_empty() || find_condition(pod, "PodScheduled").is_some()
     });

@@ -24,6 +24,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     if is_terminating(object) {
         return plan;
     }
+
     let jobs = view.controlled_objects("Job", text(object, "metadata.uid"));
     let active: Jobs = jobs
         .iter()
@@ -31,6 +32,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
         .copied()
         .collect();
     delete_old_jobs(&mut plan, object, &jobs);
+
     let mut last = parse_time(object, "status.lastScheduleTime");
     if let Some((due, next)) = find_due(view, object, last) {
         plan.reconcile_at(next);
@@ -38,6 +40,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
             last = start_job(&mut plan, (key, object), &active, due).or(last);
         }
     }
+
     let mut status = json!({});
     if !active.is_empty() {
         status["active"] = active
@@ -48,6 +51,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     if let Some(last) = last {
         status["lastScheduleTime"] = format_time(last).into();
     }
+
     let succeeded = jobs
         .iter()
         .filter_map(|(_, job)| parse_time(job, "status.completionTime"))
@@ -55,6 +59,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     if let Some(succeeded) = succeeded.or_else(|| parse_time(object, "status.lastSuccessfulTime")) {
         status["lastSuccessfulTime"] = format_time(succeeded).into();
     }
+
     plan.set_status(key, object, status);
     plan
 }
@@ -79,10 +84,12 @@ fn find_due(
     if flag(object, "spec.suspend") {
         return None;
     }
+
     let schedule = Schedule::parse(text(object, "spec.schedule")).ok()?;
     let zone = TimeZone::get(text(object, "spec.timeZone")).unwrap_or(TimeZone::UTC);
     let from = last.or_else(|| parse_time(object, "metadata.creationTimestamp"))?;
     let next = schedule.next_time(view.now(), &zone)?;
+
     // Only the latest of several missed times is started.
     let mut due = schedule.next_time(from, &zone).filter(|t| *t <= view.now());
     while let Some(later) = due
@@ -91,6 +98,7 @@ fn find_due(
     {
         due = Some(later);
     }
+
     let grace = at(object, "spec.startingDeadlineSeconds")
         .as_i64()
         .map(SignedDuration::from_secs);
@@ -111,6 +119,7 @@ fn start_job(
             .for_each(|(key, job)| plan.push_call(delete_object(key, job))),
         _ => {}
     }
+
     let name = format!("{}-{}", key.name, due.as_second() / 60);
     let template = at(object, "spec.jobTemplate");
     let mut job = json!({"metadata": at(template, "metadata"), "spec": at(template, "spec")});
@@ -126,6 +135,7 @@ fn start_job(
         "batch.kubernetes.io/cronjob-scheduled-timestamp".to_owned(),
         format_time(due).into(),
     );
+
     plan.push_call(
         Call::new(
             Verb::Create,

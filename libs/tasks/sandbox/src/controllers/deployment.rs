@@ -28,6 +28,7 @@ pub(super) fn reconcile(view: View, key: &Key, deployment: &Value) -> Reconcilia
     if is_terminating(deployment) {
         return plan;
     }
+
     let sets = view.controlled_objects("ReplicaSet", text(deployment, "metadata.uid"));
     let newest = sets
         .iter()
@@ -38,16 +39,19 @@ pub(super) fn reconcile(view: View, key: &Key, deployment: &Value) -> Reconcilia
         .filter(|(k, _)| newest.is_none_or(|(n, _)| n != *k))
         .copied()
         .collect();
+
     if flag(deployment, "spec.paused") {
         scale_paused(&mut plan, deployment, &sets);
     } else {
         roll_out(&mut plan, key, deployment, newest, &old);
     }
+
     if let Some(call) = copy_revision(key, deployment, newest, &old) {
         // This update reconciles the Deployment again, and then its status is updated.
         plan.push_call(call);
         return plan;
     }
+
     status::update_status(view, &mut plan, key, deployment, newest, &sets);
     plan
 }
@@ -72,6 +76,7 @@ fn roll_out(
         }
         Some(newest) => scale_replica_sets(plan, deployment, newest, old),
     }
+
     delete_old_replica_sets(plan, deployment, old);
 }
 
@@ -155,12 +160,14 @@ fn create_replica_set(key: &Key, deployment: &Value, old: &[ReplicaSet]) -> Call
             "selector": at(deployment, "spec.selector"), "template": template,
         },
     });
+
     set_revision(&mut set, newest_revision(None, old));
     for labels in ["spec.selector.matchLabels", "spec.template.metadata.labels"] {
         as_map(get_or_insert(&mut set, labels)).insert(HASH_LABEL.to_owned(), hash.clone().into());
     }
     let labels = at(&set, "spec.template.metadata.labels").clone();
     put(&mut set, "metadata.labels", labels);
+
     Call::new(
         Verb::Create,
         &Key::new(resource_of_kind("ReplicaSet"), &key.namespace, &name),
@@ -232,6 +239,7 @@ fn scale_replica_sets(
         .iter()
         .map(|(_, set)| int(set, "status.replicas", 0))
         .sum();
+
     let target = if is_recreate(deployment) && old_replicas + old_pods > 0 {
         current
     } else if current > wanted {
@@ -239,6 +247,7 @@ fn scale_replica_sets(
     } else {
         (wanted + max_surge(deployment) - old_replicas).clamp(current, wanted)
     };
+
     resize_replica_set(plan, key, newest, target);
     if is_recreate(deployment) {
         old.iter()
@@ -265,6 +274,7 @@ fn scale_down_old(
     // Available pods of all ReplicaSets, beyond the minimum.
     let mut spare =
         old.iter().map(|(_, set)| available(set)).sum::<i64>() + available(newest) - min_available;
+
     for (key, set) in old {
         let unavailable = (size(set) - available(set)).clamp(0, removable.max(0));
         let healthy = spare

@@ -18,6 +18,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     let healthy =
         i64::try_from(selected.iter().filter(|pod| pods::is_ready(pod)).count()).unwrap_or(0);
     let expected = i64::try_from(selected.len()).unwrap_or(0);
+
     let desired = match (
         at(object, "spec.minAvailable"),
         at(object, "spec.maxUnavailable"),
@@ -27,6 +28,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
         (min, _) => pods::resolve_percentage(min, expected, true),
     };
     let desired = desired.max(0);
+
     let (value, reason) = if healthy > desired {
         ("True", "SufficientPods")
     } else {
@@ -38,6 +40,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
         "conditions": [new_condition(object, "DisruptionAllowed", value, (reason, ""), view.now())],
     });
     plan.set_status(key, object, status);
+
     // Several reconciliations within a period plan the same time, so that only one follows.
     let periods = view.now().as_second() / SYNC_PERIOD_SECONDS + 1;
     plan.next_run = Timestamp::from_second(periods * SYNC_PERIOD_SECONDS).ok();

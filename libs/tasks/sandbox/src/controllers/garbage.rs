@@ -28,6 +28,7 @@ pub(super) fn collect_garbage(
             .iter()
             .any(|f| f == finalizer)
     };
+
     if is_terminating(object) && has(ORPHAN) {
         return Some(orphan_dependents(view, key, object));
     }
@@ -37,6 +38,7 @@ pub(super) fn collect_garbage(
     if is_terminating(object) {
         return None;
     }
+
     check_owners(view, key, object)
 }
 

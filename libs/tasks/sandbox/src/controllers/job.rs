@@ -43,6 +43,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
         expire_job(view, &mut plan, key, object);
         return plan;
     }
+
     let results = collect_results(view, object);
     let mut status = build_status(view, object, &results);
     if flag(object, "spec.suspend")
@@ -52,6 +53,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     {
         release_pods(view, &mut plan, object);
     }
+
     if let Some((kind, reason, message)) = find_end(view, object, &results) {
         finish_job(
             view,
@@ -64,6 +66,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     } else {
         continue_job(view, &mut plan, (key, object), &results, &mut status);
     }
+
     plan.set_status(key, object, status);
     for (key, pod) in &results.ended {
         plan.calls
@@ -124,6 +127,7 @@ fn collect_results<'a>(view: View<'a>, object: &Value) -> PodResults<'a> {
         .filter(|(_, pod)| has_ended(pod) && is_tracked(pod))
         .copied()
         .collect();
+
     let succeeded = |pod: &Value| text(pod, "status.phase") == "Succeeded";
     let failures = all
         .iter()
@@ -135,6 +139,7 @@ fn collect_results<'a>(view: View<'a>, object: &Value) -> PodResults<'a> {
             .filter(|(_, pod)| succeeded(pod))
             .filter_map(|(_, pod)| completion_index(pod)),
     );
+
     PodResults {
         active: all
             .iter()
@@ -203,6 +208,7 @@ fn build_status(view: View, object: &Value, results: &PodResults) -> Value {
         };
         status["startTime"] = start.into();
     }
+
     let numbers = [
         ("active", i64::try_from(results.active.len()).unwrap_or(0)),
         ("succeeded", results.succeeded),
@@ -215,6 +221,7 @@ fn build_status(view: View, object: &Value, results: &PodResults) -> Value {
     if text(object, "spec.completionMode") == "Indexed" && !results.indexes.is_empty() {
         status["completedIndexes"] = format_indexes(&results.indexes).into();
     }
+
     let held: Vec<Value> = items(object, "status.conditions").to_vec();
     if !held.is_empty() {
         status["conditions"] = held.into();
@@ -234,6 +241,7 @@ fn find_end(
         .flat_map(|(_, pod)| items(pod, "status.containerStatuses"))
         .map(|s| int(s, "restartCount", 0))
         .sum();
+
     let limit = int(object, "spec.backoffLimit", 6);
     let completions = at(object, "spec.completions").as_i64();
     let succeeded = match completions {
@@ -243,11 +251,13 @@ fn find_end(
         Some(wanted) => results.succeeded >= wanted,
         None => results.succeeded > 0 && results.active.is_empty(),
     };
+
     let deadline = at(object, "spec.activeDeadlineSeconds")
         .as_i64()
         .zip(parse_time(object, "status.startTime"));
     let late = deadline
         .is_some_and(|(s, start)| view.now().duration_since(start) >= SignedDuration::from_secs(s));
+
     if succeeded {
         Some((
             "Complete",
@@ -285,6 +295,7 @@ fn finish_job(
     } else {
         "FailureTarget"
     };
+
     let mut conditions: Vec<Value> = items(object, "status.conditions").to_vec();
     let mut set = |kind: &str| {
         conditions.retain(|c| text(c, "type") != kind);
@@ -292,6 +303,7 @@ fn finish_job(
         condition["lastProbeTime"] = condition["lastTransitionTime"].clone();
         conditions.push(condition);
     };
+
     set(interim);
     let rest = results
         .active
@@ -300,6 +312,7 @@ fn finish_job(
     let rest: Vec<Call> = rest.map(|(key, pod)| delete_object(key, pod)).collect();
     let done = rest.is_empty();
     plan.calls.extend(rest);
+
     if done {
         set(kind);
         if kind == "Complete" {
@@ -332,6 +345,7 @@ fn continue_job(
         conditions.push(condition);
         status["conditions"] = conditions.into();
     }
+
     if suspended {
         plan.calls.extend(
             results
@@ -341,10 +355,12 @@ fn continue_job(
         );
         return;
     }
+
     if let Some(seconds) = at(object, "spec.activeDeadlineSeconds").as_i64() {
         let start = parse_time(object, "status.startTime").unwrap_or(view.now());
         plan.reconcile_at(time_after(start, SignedDuration::from_secs(seconds)));
     }
+
     // Failed pods are replaced after 10 s, 20 s, 40 s and so on, at most 10 min.
     let doubled = u32::try_from(results.failed.clamp(1, 7) - 1).unwrap_or(0);
     let wait = SignedDuration::from_secs((10 * 2_i64.pow(doubled)).min(600));
@@ -355,6 +371,7 @@ fn continue_job(
     {
         return plan.reconcile_at(due);
     }
+
     create_pods(view, plan, owner, results);
 }
 
@@ -370,6 +387,7 @@ fn create_pods(view: View, plan: &mut Reconciliation, owner: (&Key, &Value), res
     };
     let active = i64::try_from(results.active.len()).unwrap_or(0);
     let missing = int(object, "spec.parallelism", 1).min(left) - active;
+
     let indexed = text(object, "spec.completionMode") == "Indexed";
     let taken: BTreeSet<i64> = results
         .active
@@ -378,6 +396,7 @@ fn create_pods(view: View, plan: &mut Reconciliation, owner: (&Key, &Value), res
         .collect();
     let completions = int(object, "spec.completions", 0);
     let mut free = (0..completions).filter(|i| !taken.contains(i) && !results.indexes.contains(i));
+
     for nth in 0..missing.max(0) {
         let mut template = at(object, "spec.template").clone();
         put(
@@ -385,6 +404,7 @@ fn create_pods(view: View, plan: &mut Reconciliation, owner: (&Key, &Value), res
             "metadata.finalizers",
             json!([TRACKING_FINALIZER]),
         );
+
         let mut name = format!("{}-", key.name);
         if indexed {
             let Some(index) = free.next() else { return };
@@ -394,6 +414,7 @@ fn create_pods(view: View, plan: &mut Reconciliation, owner: (&Key, &Value), res
                     .insert(COMPLETION_INDEX.to_owned(), index.to_string().into());
             }
         }
+
         plan.push_call(pods::create_pod(
             view,
             owner,

@@ -51,6 +51,7 @@ pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory)
     let Some(stage) = stages::next_stage(state, outcome, stages::ends_by_itself(pod)) else {
         return plan;
     };
+
     let uid = text(pod, "metadata.uid");
     let since = memory.start_waiting(uid, stage.name, view.now());
     let due = time_after(
@@ -61,6 +62,7 @@ pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory)
         plan.reconcile_at(due);
         return plan;
     }
+
     if matches!(stage.effect, Effect::Running | Effect::Starting)
         && let Some((reason, message)) =
             find_invalid_image(pod).or_else(|| find_missing(view, key, pod))
@@ -69,12 +71,14 @@ pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory)
         set_waiting(view, &mut plan, (key, pod), (reason, &message));
         return plan;
     }
+
     // After the next crash, the pod waits for the same stages again.
     if matches!(state, PodState::BackOff | PodState::Running)
         && let Some(stages) = memory.waiting_since.get_mut(uid)
     {
         stages.retain(|name, _| !matches!(*name, "pod-crash" | "pod-restart"));
     }
+
     enter_stage(view, &mut plan, (key, pod), stage, outcome);
     plan
 }
@@ -146,10 +150,12 @@ fn update_status(
     });
     kept.extend(conditions);
     kept.sort_by(|a, b| text(a, "type").cmp(text(b, "type")));
+
     put(&mut new, "status.conditions", kept);
     fields
         .iter()
         .for_each(|(field, value)| put(&mut new, &format!("status.{field}"), value.clone()));
+
     if &new != pod {
         plan.push_call(
             Call::new(Verb::Update, key, KUBELET)
@@ -168,6 +174,7 @@ fn bind_pod(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value) {
         let condition = new_condition(pod, "PodScheduled", "False", reason, view.now());
         return update_status(plan, key, pod, &[], vec![condition]);
     }
+
     if let Some(name) = claims::claims_of_pod(pod).find(|name| {
         view.store
             .get(&claims::claim_key(&key.namespace, name))
@@ -177,6 +184,7 @@ fn bind_pod(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value) {
         plan.reconcile_at(view.now() + RECHECK_DELAY);
         return wait_for_node(view, plan, key, pod, &message);
     }
+
     let mut new = pod.clone();
     put(&mut new, "spec.nodeName", NODE_NAME);
     let scheduled = new_condition(pod, "PodScheduled", "True", ("", ""), view.now());
@@ -184,6 +192,7 @@ fn bind_pod(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value) {
     conditions.retain(|c| text(c, "type") != "PodScheduled");
     conditions.push(scheduled);
     put(&mut new, "status.conditions", conditions);
+
     let bind = Call::new(Verb::Update, key, "kube-scheduler")
         .with_body(new)
         .with_subresource("binding");
@@ -264,16 +273,19 @@ fn find_missing(view: View, key: &Key, pod: &Value) -> Option<(&'static str, Str
         };
         (!flag(source, "optional")).then_some(message)
     };
+
     let explain_any = |parent: &Value, config_map: &str, secret: &str| {
         explain("ConfigMap", at(parent, config_map))
             .or_else(|| explain("Secret", at(parent, secret)))
     };
+
     let mut volumes = items(pod, "spec.volumes")
         .iter()
         .flat_map(|v| iter::once(v).chain(items(v, "projected.sources")));
     if let Some(message) = volumes.find_map(|volume| explain_any(volume, "configMap", "secret")) {
         return Some(("ContainerCreating", message));
     }
+
     let containers = || {
         items(pod, "spec.initContainers")
             .iter()
@@ -317,6 +329,7 @@ fn readiness_conditions(view: View, pod: &Value, ready: bool, reason: &str) -> V
         condition("Ready", status, reason),
         condition("ContainersReady", status, reason),
     ];
+
     if !reason.is_empty() && !matches!(reason, "PodCompleted" | "PodFailed") {
         let names: Vec<&str> = items(pod, "spec.containers")
             .iter()
@@ -357,6 +370,7 @@ fn set_waiting(
             KUBELET,
         ));
     }
+
     let statuses = container_statuses(pod, &state, false, 0, &json!({}));
     update_status(
         plan,
@@ -383,6 +397,7 @@ fn set_running(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value, re
         restarts,
         &last,
     );
+
     let mut fields = vec![
         ("phase", "Running".into()),
         ("containerStatuses", statuses),
@@ -397,6 +412,7 @@ fn set_running(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value, re
             ("podIP", ip.into()),
         ]);
     }
+
     let initial = items(pod, "spec.initContainers");
     if !initial.is_empty() {
         let ended =
@@ -409,6 +425,7 @@ fn set_running(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value, re
         });
         fields.push(("initContainerStatuses", statuses.collect()));
     }
+
     let reason = if ready { "" } else { "ContainersNotReady" };
     update_status(
         plan,
@@ -435,6 +452,7 @@ fn set_ended(
         "message": "simulated",
     }});
     let restarts = restart_count(pod);
+
     if code != 0 && text(pod, "spec.restartPolicy") != "Never" {
         let message = format!("back-off restarting failed container {SIMULATED}");
         let state = json!({"waiting": {"reason": "CrashLoopBackOff", "message": message}});
@@ -449,6 +467,7 @@ fn set_ended(
             readiness_conditions(view, pod, false, "ContainersNotReady"),
         );
     }
+
     let (phase, why) = if code == 0 {
         ("Succeeded", "PodCompleted")
     } else {

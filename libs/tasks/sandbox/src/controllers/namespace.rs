@@ -14,6 +14,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
     if is_terminating(object) {
         return delete_content(view, key, object);
     }
+
     let mut plan = Reconciliation::default();
     let mut ensure = |kind: &str, name: &str, body: Value| {
         let wanted = Key::new(resource_of_kind(kind), &key.name, name);
@@ -21,6 +22,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
             plan.push_call(Call::new(Verb::Create, &wanted, MANAGER).with_body(body));
         }
     };
+
     ensure(
         "ServiceAccount",
         "default",
@@ -44,6 +46,7 @@ fn delete_content(view: View, key: &Key, object: &Value) -> Reconciliation {
             }
         }
     }
+
     if empty && !items(object, "spec.finalizers").is_empty() {
         let mut new = object.clone();
         put(&mut new, "spec.finalizers", json!([]));

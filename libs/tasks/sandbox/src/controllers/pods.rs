@@ -103,6 +103,7 @@ pub(super) fn create_pod(
     } else {
         name.to_owned()
     };
+
     put(&mut pod, "metadata.name", full.clone());
     if generated {
         put(&mut pod, "metadata.generateName", name);
@@ -112,6 +113,7 @@ pub(super) fn create_pod(
         "metadata.ownerReferences",
         controller_reference(key, object),
     );
+
     let pod_key = Key::new(resource_of_kind("Pod"), &key.namespace, &full);
     Call::new(Verb::Create, &pod_key, MANAGER).with_body(pod)
 }

@@ -24,6 +24,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &Memory) 
         .collect();
     let wanted = int(object, "spec.replicas", 1);
     let missing = wanted - i64::try_from(active.len()).unwrap_or(0);
+
     if !is_terminating(object) {
         for nth in 0..missing.clamp(0, MAX_NEW_PODS) {
             let name = format!("{}-", key.name);
@@ -36,11 +37,13 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &Memory) 
                 nth,
             ));
         }
+
         let surplus = usize::try_from(-missing).unwrap_or(0);
         for (key, pod) in pods::sort_by_removal(&active).into_iter().take(surplus) {
             plan.push_call(delete_object(key, pod));
         }
     }
+
     let ready = pods::count_pods(&active, pods::is_ready);
     let available = pods::count_available(view, &mut plan, object, &active);
     let mut status = json!({
@@ -52,6 +55,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &Memory) 
             status.as_object_mut().expect("it is one").remove(field);
         }
     }
+
     if missing > 0
         && let Some(reason) = memory.refused.get(key)
     {
@@ -63,6 +67,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &Memory) 
             view.now()
         )]);
     }
+
     plan.set_status(key, object, status);
     plan
 }

@@ -13,6 +13,7 @@ pub(super) fn reconcile(key: &Key, service: &Value) -> Reconciliation {
     let mut plan = Reconciliation::default();
     let needs_address = text(service, "spec.type") == "LoadBalancer";
     let has_address = !items(service, "status.loadBalancer.ingress").is_empty();
+
     if needs_address != has_address {
         let mut new = service.clone();
         let ip = format!(
@@ -24,6 +25,7 @@ pub(super) fn reconcile(key: &Key, service: &Value) -> Reconciliation {
         } else {
             json!({})
         };
+
         put(&mut new, "status.loadBalancer", balancer);
         plan.push_call(
             Call::new(Verb::Update, key, "cloud-controller-manager")

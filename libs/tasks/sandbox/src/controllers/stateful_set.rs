@@ -27,6 +27,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
         key.name,
         pods::hash_template(at(object, "spec.template"))
     );
+
     let mut members: Vec<Member> = view
         .controlled_objects("Pod", text(object, "metadata.uid"))
         .into_iter()
@@ -39,6 +40,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
         })
         .collect();
     members.sort_by_key(|m| m.ordinal);
+
     if !is_terminating(object) {
         take_step(view, &mut plan, (key, object), &members, &revision);
     }
@@ -59,6 +61,7 @@ fn take_step(
     let parallel = text(object, "spec.podManagementPolicy") == "Parallel";
     let start = int(object, "spec.ordinals.start", 0);
     let end = start + int(object, "spec.replicas", 1);
+
     for ordinal in start..end {
         match members.iter().find(|m| m.ordinal == ordinal) {
             None => create_pod(view, plan, owner, ordinal, revision),
@@ -72,6 +75,7 @@ fn take_step(
             return;
         }
     }
+
     let surplus = members
         .iter()
         .rev()
@@ -84,6 +88,7 @@ fn take_step(
             return;
         }
     }
+
     replace_outdated(plan, object, members, revision);
 }
 
@@ -126,6 +131,7 @@ fn create_pod(
         ordinal.to_string().into(),
     );
     labels.insert(REVISION_LABEL.to_owned(), revision.into());
+
     put(&mut template, "spec.hostname", name.clone());
     if !text(object, "spec.serviceName").is_empty() {
         put(
@@ -134,6 +140,7 @@ fn create_pod(
             text(object, "spec.serviceName"),
         );
     }
+
     let mut volumes = items(&template, "spec.volumes").to_vec();
     for claim in items(object, "spec.volumeClaimTemplates") {
         let kind = text(claim, "metadata.name");
@@ -149,6 +156,7 @@ fn create_pod(
             plan.push_call(create_claim(object, claim, &claim_key));
         }
     }
+
     put(&mut template, "spec.volumes", volumes);
     plan.push_call(pods::create_pod(view, owner, &template, &name, 0));
 }
@@ -175,6 +183,7 @@ fn update_status(
     let count = |fits: &dyn Fn(&Member) -> bool| members.iter().filter(|m| fits(m)).count();
     let ready = count(&|m| pods::is_ready(m.pod));
     let updated = count(&|m| at(m.pod, "metadata.labels")[REVISION_LABEL] == revision);
+
     let wanted = int(object, "spec.replicas", 1);
     let done = i64::try_from(updated).is_ok_and(|u| u == wanted) && updated == members.len();
     let recorded = text(object, "status.currentRevision");
@@ -187,6 +196,7 @@ fn update_status(
         .iter()
         .filter(|m| at(m.pod, "metadata.labels")[REVISION_LABEL] == current_revision)
         .count();
+
     let mut status = json!({
         "observedGeneration": int(object, "metadata.generation", 1), "replicas": members.len(),
         "availableReplicas": ready, "collisionCount": 0, "currentRevision": current_revision,
@@ -201,5 +211,6 @@ fn update_status(
             status[field] = number.into();
         }
     }
+
     plan.set_status(key, object, status);
 }

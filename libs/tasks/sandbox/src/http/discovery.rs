@@ -108,6 +108,7 @@ fn describe_with_subresources(resource: &Resource) -> Value {
         };
         json!({"group": group, "version": version, "kind": entry["kind"]})
     };
+
     let entries = describe_resource(resource);
     let subresources = entries[1..].iter().map(|entry| {
         let name = entry["name"]
@@ -115,6 +116,7 @@ fn describe_with_subresources(resource: &Resource) -> Value {
             .and_then(|name| name.split('/').next_back());
         json!({"subresource": name, "responseKind": response_kind(entry), "verbs": entry["verbs"]})
     });
+
     let entry = &entries[0];
     json!({
         "resource": entry["name"], "responseKind": response_kind(entry), "singularResource": entry["singularName"],
@@ -133,10 +135,12 @@ fn describe_resource(resource: &Resource) -> Vec<Value> {
     if namespaced {
         verbs.insert(2, "deletecollection");
     }
+
     let mut entries = vec![json!({
         "name": resource.plural, "singularName": kind.to_lowercase(), "namespaced": namespaced, "kind": kind,
         "verbs": verbs, "shortNames": resource.short,
     })];
+
     let mut add_subresource = |is_served: bool, name: &str, kind: &str| {
         if is_served {
             let name = format!("{}/{name}", resource.plural);

@@ -61,6 +61,7 @@ pub(super) async fn select_objects(
         .get_number("limit")
         .filter(|l| *l > 0)
         .map_or(usize::MAX, |l| usize::try_from(l).unwrap_or(usize::MAX));
+
     let selected = cluster.read_durable(|store| {
         let version = token.as_ref().map_or(store.version(), |t| t.version);
         let exact = request.query.get("resourceVersionMatch") == Some("Exact");
@@ -72,6 +73,7 @@ pub(super) async fn select_objects(
         } else {
             version
         };
+
         let scope = (request.target.resource, request.target.namespace.as_str());
         let mut found = objects_at_version(store, scope, &selection, version)?;
         if let Some(token) = &token {
@@ -79,6 +81,7 @@ pub(super) async fn select_objects(
                 (&*key.namespace, &*key.name) > (&*token.namespace, &*token.name)
             });
         }
+
         let rest = found.len().saturating_sub(limit);
         found.truncate(limit);
         let mut metadata = json!({"resourceVersion": version.to_string()});
@@ -88,6 +91,7 @@ pub(super) async fn select_objects(
             metadata["continue"] = ContinueToken::new(version, last).encode().into();
             metadata["remainingItemCount"] = rest.into();
         }
+
         let resource = request.target.resource;
         let (kind, api) = if request.accept.contains("as=PartialObjectMetadata") {
             (
@@ -131,11 +135,13 @@ pub(super) fn objects_at_version(
             .filter(|(_, object)| selection.matches(object))
             .collect());
     }
+
     if version < store.compacted_version() {
         return Err(Failure::expired(
             "The provided continue parameter is too old to display a consistent list result",
         ));
     }
+
     let mut objects: BTreeMap<Key, Arc<Value>> =
         store.list(resource, namespace).map(clone_entry).collect();
     let changes = store.changes_after(version).rev().filter(|change| {
@@ -148,6 +154,7 @@ pub(super) fn objects_at_version(
             None => objects.remove(&change.key),
         };
     }
+
     Ok(objects
         .into_iter()
         .filter(|(_, object)| selection.matches(object))

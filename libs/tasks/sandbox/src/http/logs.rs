@@ -31,6 +31,7 @@ pub(super) fn answer_log(
     if target.resource.id != Kind::Pod {
         return Err(Failure::no_such_path());
     }
+
     let container = match query.get("container") {
         Some(name)
             if find_container(&pod, "spec", ["containers", "initContainers"], name).is_some() =>
@@ -50,6 +51,7 @@ pub(super) fn answer_log(
             ))
         })?,
     };
+
     if simulated_lines(&pod, container).is_empty() {
         let why = format!(
             "container {container:?} in pod {:?} is waiting to start: ContainerCreating",
@@ -57,6 +59,7 @@ pub(super) fn answer_log(
         );
         return Err(Failure::bad_request(why));
     }
+
     let tail = query
         .get_number("tailLines")
         .and_then(|n| usize::try_from(n).ok())
@@ -70,6 +73,7 @@ pub(super) fn answer_log(
     } else {
         lines.saturating_sub(tail)
     };
+
     let log = LogStream {
         key: target.key(),
         container: container.to_owned(),
@@ -77,6 +81,7 @@ pub(super) fn answer_log(
         follow: query.is_true("follow"),
         has_timestamps: query.is_true("timestamps"),
     };
+
     let start = (cluster.clone(), cluster.watch_versions(), log, false);
     let frames = stream::unfold(
         start,
@@ -91,6 +96,7 @@ pub(super) fn answer_log(
             ))
         },
     );
+
     Ok(build_response(
         200,
         "text/plain",
@@ -118,12 +124,14 @@ impl LogStream {
             let Some(pod) = cluster.read_store(|store| store.get(&self.key).cloned()) else {
                 return (String::new(), true);
             };
+
             let lines = simulated_lines(&pod, &self.container);
             let is_init_container =
                 find_container(&pod, "spec", ["initContainers"], &self.container).is_some();
             let has_ended = !self.follow
                 || is_init_container
                 || matches!(text(&pod, "status.phase"), "Succeeded" | "Failed");
+
             if has_ended || lines.len() > self.sent {
                 let start = start_time(&pod, &self.container);
                 // Each line has a different time, as on a real cluster.
@@ -137,6 +145,7 @@ impl LogStream {
                 self.sent = lines.len().max(self.sent);
                 return (new, has_ended);
             }
+
             if versions.changed().await.is_err() {
                 return (String::new(), true);
             }
@@ -193,6 +202,7 @@ fn simulated_lines(pod: &Value, container: &str) -> Vec<String> {
     let (Some(status), Some(image)) = (status, image.map(|c| text(c, "image"))) else {
         return Vec::new();
     };
+
     let ended = [
         &status["state"]["terminated"],
         &status["lastState"]["terminated"],
@@ -202,6 +212,7 @@ fn simulated_lines(pod: &Value, container: &str) -> Vec<String> {
     if ended.is_none() && !status["state"]["running"].is_object() {
         return Vec::new();
     }
+
     let name = text(pod, "metadata.name");
     let mut lines = vec![
         format!("simulated: container {container} of pod {name} started; no process runs"),

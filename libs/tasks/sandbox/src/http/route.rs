@@ -53,6 +53,7 @@ pub(super) fn parse_path(
         .map(|part| percent_decode_str(part).decode_utf8_lossy().into_owned())
         .collect();
     let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
+
     match parts[..] {
         ["version"] => Ok(Route::Fixed(discovery::version_document())),
         ["livez" | "readyz" | "healthz"] => Ok(Route::Health),
@@ -94,11 +95,13 @@ fn parse_object_path(
         resource::find_any(|r| !r.is_custom && matches(r))
             .or_else(|| list_custom().into_iter().find(|r| matches(r)))
     };
+
     if let ["namespaces", namespace, plural, rest @ ..] = rest
         && let Some(resource) = find_resource(plural).filter(|r| r.namespaced)
     {
         return parse_target(resource, namespace, rest);
     }
+
     let (plural, rest) = rest
         .split_first()
         .expect("`parse_path` handles shorter paths");
@@ -136,11 +139,13 @@ fn parse_target(
         [name, subresource] => (*name, *subresource),
         _ => return Err(Failure::not_simulated("a subresource of a subresource")),
     };
+
     let missing = (subresource == "status" && resource.status.is_none())
         || (subresource == "scale" && !resource.scale);
     if missing {
         return Err(Failure::no_such_path());
     }
+
     let namespace = namespace.to_owned();
     let name = name.to_owned();
     let subresource = subresource.to_owned();

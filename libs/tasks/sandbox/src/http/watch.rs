@@ -53,6 +53,7 @@ pub(super) fn answer_watch(
         selection: list::parse_selection(request)?,
         metadata: request.accept.contains("as=PartialObjectMetadata"),
     };
+
     let mut versions = cluster.watch_versions();
     versions.mark_changed();
     let now = Instant::now();
@@ -61,6 +62,7 @@ pub(super) fn answer_watch(
         .get_number("timeoutSeconds")
         .filter(|s| *s > 0);
     let bookmarks = request.query.is_true("allowWatchBookmarks");
+
     let mut watch = Watch {
         cluster: cluster.clone(),
         filter,
@@ -78,6 +80,7 @@ pub(super) fn answer_watch(
         request.query.get_number("resourceVersion").unwrap_or(0),
         request.query.is_true("sendInitialEvents"),
     );
+
     let frames = stream::unfold(watch, |mut watch| async move {
         let bytes = watch.next().await?;
         Some((Ok::<_, Infallible>(Frame::data(bytes)), watch))
@@ -212,6 +215,7 @@ impl WatchFilter {
         if change.key.resource != self.resource.index() || !namespace {
             return None;
         }
+
         let before = change
             .before
             .as_ref()

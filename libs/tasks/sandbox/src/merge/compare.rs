@@ -126,6 +126,7 @@ impl Comparer {
     /// Compares duplicates as one value under their common element.
     fn compare_items(&mut self, rule: MergeRule, element: &str, old: &[Value], new: &[Value]) {
         self.path.push(element.to_owned());
+
         match (old.len(), new.len()) {
             (0..=1, 0..=1) => self.compare_values(rule.item(), old.first(), new.first()),
             (2.., 2..) if old != new => self.out.modified.insert(&self.path),
@@ -143,6 +144,7 @@ impl Comparer {
             }
             _ => {}
         }
+
         self.path.pop();
     }
 }

@@ -159,6 +159,7 @@ impl Managers {
         let merged =
             walk::merge_values(rule, Some(live), Some(applied)).unwrap_or_else(|| json!({}));
         entry.fields = ownable_fields(&entry.subresource, &walk::collect_paths(rule, applied));
+
         let before = self
             .0
             .iter()
@@ -166,6 +167,7 @@ impl Managers {
             .map(|index| self.0.remove(index));
         entry.time = before.as_ref().and_then(|e| e.time.clone());
         self.0.push(entry.clone());
+
         let last_applied = before.map(|e| e.fields).unwrap_or_default();
         let pruned = if last_applied.is_empty() {
             merged
@@ -174,12 +176,14 @@ impl Managers {
         };
         let comparison = self.take_over(rule, (live, &pruned), &entry, force)?;
         let same = comparison.is_same();
+
         if let Some(own_entry) = self.0.iter_mut().find(|e| e.is_same_manager(&entry)) {
             own_entry.fields = without_unowned(&own_entry.fields);
             if !same {
                 own_entry.time = Some(now.to_owned());
             }
         }
+
         self.0.retain(|e| !e.fields.is_empty());
         Ok(((!same).then_some(pruned), self))
     }
@@ -201,6 +205,7 @@ impl Managers {
         let Ok(comparison) = self.take_over(rule, (old, new), &updater, true) else {
             return self;
         };
+
         let changed = comparison.modified.union(&comparison.added);
         let mut set = without_unowned(&ownable_fields(&entry.subresource, &changed));
         if !set.is_empty() {
@@ -211,6 +216,7 @@ impl Managers {
             entry.time = Some(now.to_owned());
             self.0.push(entry);
         }
+
         self
     }
 
@@ -224,6 +230,7 @@ impl Managers {
     ) -> Result<Comparison, Failure> {
         let comparison = compare(rule, old, new).map(|set| ownable_fields(&entry.subresource, set));
         let changed = comparison.modified.union(&comparison.added);
+
         let conflicts: Vec<(&ManagerEntry, FieldSet)> = self
             .0
             .iter()
@@ -234,6 +241,7 @@ impl Managers {
         if !force && !conflicts.is_empty() {
             return Err(conflict_failure(&conflicts));
         }
+
         for other in self.0.iter_mut().filter(|e| !e.is_same_manager(entry)) {
             other.fields = other
                 .fields
@@ -274,10 +282,12 @@ fn conflict_failure(conflicts: &[(&ManagerEntry, FieldSet)]) -> Failure {
         .iter()
         .map(|(manager, path)| conflict_cause(manager, path))
         .collect();
+
     if let [(manager, path)] = &each[..] {
         let message = format!("Apply failed with 1 conflict: conflict with {manager}: {path}");
         return Failure::manager_conflict(message, &causes);
     }
+
     let mut lines = Vec::new();
     for (entry, set) in conflicts {
         lines.push(format!("conflicts with {}:", entry.describe()));

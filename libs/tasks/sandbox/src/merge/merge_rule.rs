@@ -46,6 +46,7 @@ impl MergeRule {
         if let Some(ty) = schema.referenced_type() {
             return Self::for_type(ty);
         }
+
         match (schema.primitive, schema.list) {
             (Some(Primitive::Map), _) => Self::Map(
                 schema
@@ -116,6 +117,7 @@ fn keyed_element(
     let Some(fields) = item.as_object() else {
         return Err("associative list with keys may not have non-map elements".to_owned());
     };
+
     let mut found: Vec<(&String, &Value)> = keys
         .iter()
         .filter_map(|key| {
@@ -131,6 +133,7 @@ fn keyed_element(
             Some((key, value))
         })
         .collect();
+
     if found.is_empty() {
         let keys = keys
             .iter()
@@ -142,6 +145,7 @@ fn keyed_element(
              (and doesn't have default values for any key fields)"
         ));
     }
+
     found.sort_by_key(|(key, _)| *key);
     let map: Map<String, Value> = found
         .into_iter()

@@ -121,19 +121,23 @@ fn merge_associative_lists(
             .filter_map(|item| Some((rule.path_element(item).ok()?, item.clone())))
             .collect()
     };
+
     let live = identify_items(live);
     let applied = identify_items(applied);
     let live_items: BTreeMap<&String, &Value> = live.iter().rev().map(|(e, v)| (e, v)).collect();
     let applied_elements: BTreeSet<&String> = applied.iter().map(|(e, _)| e).collect();
+
     let mut shared = applied
         .iter()
         .map(|(e, _)| e)
         .filter(|e| live_items.contains_key(e));
     let mut next_shared = shared.next();
+
     let mut out = Vec::with_capacity(live.len().max(applied.len()));
     let mut merged = BTreeSet::new();
     let mut live_index = 0;
     let mut applied_index = 0;
+
     while live_index < live.len() || applied_index < applied.len() {
         if let Some((element, item)) = live.get(live_index) {
             let is_shared = applied_elements.contains(element);
@@ -144,6 +148,7 @@ fn merge_associative_lists(
                 && applied_index < applied.len()
                 && !is_next
                 && next_shared.is_some_and(|n| n != element);
+
             if !is_shared {
                 out.push(item.clone());
             }
@@ -156,6 +161,7 @@ fn merge_associative_lists(
                 live_index += 1;
             }
         }
+
         let Some((element, item)) = applied.get(applied_index) else {
             continue;
         };
@@ -170,6 +176,7 @@ fn merge_associative_lists(
             next_shared = shared.next();
         }
     }
+
     out
 }
 

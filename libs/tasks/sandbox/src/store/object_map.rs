@@ -100,6 +100,7 @@ impl ObjectMap {
         let mut found: Vec<_> = residents
             .filter_map(|(key, stored)| Some((key, stored.object.as_ref()?)))
             .collect();
+
         if let Some(archive) = self.archive_of(resource) {
             let all = resource.key_prefix();
             let prefix = if namespace.is_empty() {
@@ -114,6 +115,7 @@ impl ObjectMap {
             }));
             found.sort_unstable_by_key(|(key, _)| *key);
         }
+
         found
     }
 
@@ -193,6 +195,7 @@ impl ObjectMap {
                 return Some((key, evicted.object));
             }
         }
+
         None
     }
 

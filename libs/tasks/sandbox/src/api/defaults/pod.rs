@@ -47,6 +47,7 @@ pub(super) fn set_pod_spec_defaults(object: &mut Value, path: &str) {
     put_default(spec, "securityContext", json!({}));
     put_default(spec, "terminationGracePeriodSeconds", 30);
     put_default(spec, "schedulerName", "default-scheduler");
+
     // `serviceAccount` is the deprecated name of the same field.
     let account = at(spec, "serviceAccountName").clone();
     let account = if account.is_null() {
@@ -58,6 +59,7 @@ pub(super) fn set_pod_spec_defaults(object: &mut Value, path: &str) {
         put(spec, "serviceAccountName", account.clone());
         put(spec, "serviceAccount", account);
     }
+
     for list in ["containers", "initContainers", "ephemeralContainers"] {
         items_mut(spec, list)
             .iter_mut()
@@ -77,6 +79,7 @@ fn set_container_defaults(container: &mut Value) {
     put_default(container, "terminationMessagePath", "/dev/termination-log");
     put_default(container, "terminationMessagePolicy", "File");
     put_default(container, "resources", json!({}));
+
     items_mut(container, "ports")
         .iter_mut()
         .for_each(|port| put_default(port, "protocol", "TCP"));
@@ -85,6 +88,7 @@ fn set_container_defaults(container: &mut Value) {
             put_default(env, "valueFrom.fieldRef.apiVersion", "v1");
         }
     }
+
     for name in ["livenessProbe", "readinessProbe", "startupProbe"] {
         if at(container, name).is_object() {
             set_probe_defaults(get_or_insert(container, name));
@@ -130,6 +134,7 @@ fn set_volume_defaults(volume: &mut Value) {
     if volume.as_object().is_some_and(|v| v.len() == 1) {
         put_default(volume, "emptyDir", json!({}));
     }
+
     for source in ["secret", "configMap", "downwardAPI", "projected"] {
         if at(volume, source).is_object() {
             put_default(get_or_insert(volume, source), "defaultMode", 0o644);
@@ -138,6 +143,7 @@ fn set_volume_defaults(volume: &mut Value) {
     if at(volume, "hostPath").is_object() {
         put_default(volume, "hostPath.type", "");
     }
+
     for source in items_mut(volume, "projected.sources") {
         if at(source, "serviceAccountToken").is_object() {
             put_default(source, "serviceAccountToken.expirationSeconds", 3600);
@@ -145,6 +151,7 @@ fn set_volume_defaults(volume: &mut Value) {
         set_field_ref_defaults(source, "downwardAPI.items");
     }
     set_field_ref_defaults(volume, "downwardAPI.items");
+
     if at(volume, "ephemeral.volumeClaimTemplate").is_object() {
         put_default(
             volume,

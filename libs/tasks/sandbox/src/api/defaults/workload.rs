@@ -38,6 +38,7 @@ pub(super) fn set_stateful_set_defaults(object: &mut Value) {
     let spec = get_or_insert(object, "spec");
     put_default(spec, "podManagementPolicy", "OrderedReady");
     put_default(spec, "serviceName", "");
+
     if at(spec, "updateStrategy.type").is_null() {
         put_default(spec, "updateStrategy.type", "RollingUpdate");
         put_default(spec, "updateStrategy.rollingUpdate", json!({}));
@@ -47,6 +48,7 @@ pub(super) fn set_stateful_set_defaults(object: &mut Value) {
     {
         put_default(spec, "updateStrategy.rollingUpdate.partition", 0);
     }
+
     put_default(
         spec,
         "persistentVolumeClaimRetentionPolicy.whenDeleted",
@@ -59,6 +61,7 @@ pub(super) fn set_stateful_set_defaults(object: &mut Value) {
     );
     put_default(spec, "replicas", 1);
     put_default(spec, "revisionHistoryLimit", 10);
+
     for template in items_mut(spec, "volumeClaimTemplates") {
         put(template, "apiVersion", "v1");
         put(template, "kind", "PersistentVolumeClaim");

@@ -39,6 +39,7 @@ fn check_label(field: &str, key: &str, value: &Value, causes: &mut Vec<Cause>) {
             "name part must consist of alphanumeric characters, '-', '_' or '.'",
         ));
     }
+
     let given = value.as_str().unwrap_or_default();
     if given.len() > 63 {
         causes.push(Cause::invalid(
@@ -91,6 +92,7 @@ pub(super) fn check_pod(
     } else {
         at(object, template)
     };
+
     if !template.is_empty() {
         for (key, value) in entries(pod, "metadata.labels") {
             check_label(&format!("{prefix}metadata.labels"), key, value, causes);
@@ -98,6 +100,7 @@ pub(super) fn check_pod(
         check_selector(resource, object, pod, &prefix, causes);
         check_restart_policy(resource, pod, &prefix, causes);
     }
+
     for (index, toleration) in items(pod, "spec.tolerations").iter().enumerate() {
         if text(toleration, "key").is_empty() && text(toleration, "operator") != "Exists" {
             let why = "operator must be Exists when `key` is empty, which means \"match all values and all keys\"";
@@ -105,10 +108,12 @@ pub(super) fn check_pod(
             causes.push(Cause::invalid(field, at(toleration, "operator"), why));
         }
     }
+
     if items(pod, "spec.containers").is_empty() {
         causes.push(Cause::required(format!("{prefix}spec.containers"), ""));
     }
     alternatives::check_alternatives(pod, &prefix, causes);
+
     let volumes: BTreeSet<&str> = items(pod, "spec.volumes")
         .iter()
         .map(|v| text(v, "name"))
@@ -118,6 +123,7 @@ pub(super) fn check_pod(
         .iter()
         .map(|c| text(c, "metadata.name"));
     let volumes: BTreeSet<&str> = volumes.into_iter().chain(claims).collect();
+
     let mut seen = BTreeSet::new();
     for list in ["initContainers", "containers"] {
         for (index, container) in items(pod, &format!("spec.{list}")).iter().enumerate() {
@@ -151,6 +157,7 @@ fn check_selector(
     if runs_jobs(resource) {
         return;
     }
+
     let selector = at(object, "spec.selector");
     if selector.is_object() && crate::selector::matches_labels(selector, pod) {
         if at(selector, "matchLabels").is_null() && items(selector, "matchExpressions").is_empty() {
@@ -162,6 +169,7 @@ fn check_selector(
         }
         return;
     }
+
     let labels = at(pod, "metadata.labels");
     causes.push(Cause::invalid(
         format!("{prefix}metadata.labels"),
@@ -205,9 +213,11 @@ fn check_container(
             "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-'",
         ));
     }
+
     if text(container, "image").is_empty() {
         causes.push(Cause::required(format!("{field}.image"), ""));
     }
+
     for (index, mount) in items(container, "volumeMounts").iter().enumerate() {
         if !volumes.contains(text(mount, "name")) {
             causes.push(Cause {
@@ -217,6 +227,7 @@ fn check_container(
             });
         }
     }
+
     check_resources(container, field, causes);
 }
 

@@ -110,10 +110,12 @@ fn check_job(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
         "spec.managedBy",
         "spec.successPolicy",
     ];
+
     if text(live, "spec.completionMode") != "Indexed" {
         require_same(&["spec.completions"], live, new, causes);
     }
     require_same(&IMMUTABLE_FIELDS, live, new, causes);
+
     // A suspended Job that never started may still change where its pods run.
     let template = |o: &Value| {
         let mut template = at(o, "spec.template").clone();
@@ -125,6 +127,7 @@ fn check_job(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
         }
         template
     };
+
     if template(live) != template(new) {
         causes.push(Cause::immutable("spec.template", at(new, "spec.template")));
     }
@@ -133,6 +136,7 @@ fn check_job(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
 fn check_pod(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
     let gates = |o| items(o, "spec.schedulingGates");
     let has_new_gate = gates(new).iter().any(|gate| !gates(live).contains(gate));
+
     let strip = |o: &Value| {
         let mut spec = at(o, "spec").clone();
         for field in [
@@ -152,6 +156,7 @@ fn check_pod(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
         }
         spec
     };
+
     if strip(live) != strip(new) {
         causes.push(Cause::forbidden(
             "spec",

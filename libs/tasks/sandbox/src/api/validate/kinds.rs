@@ -61,6 +61,7 @@ fn check_service(object: &Value, causes: &mut Vec<Cause>) {
         _ if ports.is_empty() && !headless => causes.push(Cause::required("spec.ports", "")),
         _ => {}
     }
+
     let mut names = BTreeSet::new();
     let mut pairs = BTreeSet::new();
     for (index, item) in ports.iter().enumerate() {
@@ -105,6 +106,7 @@ fn check_data_keys(object: &Value, causes: &mut Vec<Cause>) {
                 && key
                     .bytes()
                     .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'));
+
             if !fits {
                 let why =
                     "a valid config key must consist of alphanumeric characters, '-', '_' or '.'";
@@ -153,6 +155,7 @@ fn check_generated_labels(object: &Value, causes: &mut Vec<Cause>) {
     if at(object, "spec.manualSelector") == true || text(object, "metadata.uid").is_empty() {
         return;
     }
+
     let field = "spec.template.metadata.labels";
     let labels = at(object, field);
     for (key, expected) in [
@@ -178,6 +181,7 @@ fn check_generated_labels(object: &Value, causes: &mut Vec<Cause>) {
             }
         }
     }
+
     if !crate::selector::matches_labels(at(object, "spec.selector"), at(object, "spec.template")) {
         causes.push(Cause::invalid(
             field,
@@ -229,6 +233,7 @@ fn check_ingress(object: &Value, causes: &mut Vec<Cause>) {
         let why = "either `defaultBackend` or `rules` must be specified";
         causes.push(Cause::invalid("spec", at(object, "spec"), why));
     }
+
     for (n, rule) in rules.iter().enumerate() {
         for (m, path) in items(rule, "http.paths").iter().enumerate() {
             let field = format!("spec.rules[{n}].http.paths[{m}]");
@@ -240,6 +245,7 @@ fn check_ingress(object: &Value, causes: &mut Vec<Cause>) {
                     "must be an absolute path",
                 ));
             }
+
             let service = text(path, "backend.service.name");
             if !service.is_empty() && !names::is_service_name(service) {
                 let field = format!("{field}.backend.service.name");

@@ -95,6 +95,7 @@ fn check_value(schema: &'static ValueSchema, value: &Value, path: &str) -> Resul
     if let Some(ty) = schema.referenced_type() {
         return check_struct(ty, value, path);
     }
+
     let expected = match schema.primitive {
         Some(P::String | P::Time) if !value.is_string() => "string",
         Some(P::Boolean) if !value.is_boolean() => "boolean",
@@ -118,6 +119,7 @@ fn check_value(schema: &'static ValueSchema, value: &Value, path: &str) -> Resul
         Some(P::Map) if !value.is_object() => "map",
         _ => return check_items(schema, value, path),
     };
+
     Err(format!(
         "{path}: expected {expected}, got {}",
         format_value(value)
@@ -177,6 +179,7 @@ pub(super) fn check_required(resource: &Resource, object: &Value, causes: &mut V
         if path.starts_with("status") || path.starts_with("metadata") {
             return;
         }
+
         let field = |name: &str| {
             if path.is_empty() {
                 name.to_owned()
@@ -193,6 +196,7 @@ pub(super) fn check_required(resource: &Resource, object: &Value, causes: &mut V
                 .filter(|name| !MAY_BE_EMPTY.contains(&name.as_str()))
                 .map(|name| Cause::required(field(name), "")),
         );
+
         for (name, schema) in &ty.fields {
             if let Some(given) = value.get(name) {
                 check_allowed(schema, given, &field(name), causes);
@@ -223,6 +227,7 @@ fn check_allowed(schema: &ValueSchema, given: &Value, field: &str, causes: &mut 
             .collect();
         causes.push(Cause::unsupported(field, wrong, &allowed));
     }
+
     if let Some((range, number)) = schema
         .range
         .zip(given.as_i64())

@@ -32,6 +32,7 @@ pub(super) fn update_status(
     let available = sum("status.availableReplicas");
     let updated = newest.map_or(0, |(_, set)| int(set, "status.replicas", 0));
     let unavailable = (sum("spec.replicas").max(wanted) - available).max(0);
+
     let mut status = json!({"observedGeneration": int(deployment, "metadata.generation", 1)});
     let numbers = [
         ("replicas", all),
@@ -43,6 +44,7 @@ pub(super) fn update_status(
     for (field, number) in numbers.into_iter().filter(|(_, n)| *n > 0) {
         status[field] = number.into();
     }
+
     let is_complete = updated == wanted && all == wanted && available == wanted;
     let has_enough = available >= wanted - max_unavailable(deployment).min(wanted);
     let progressing = progressing_condition(view, plan, deployment, newest, is_complete, &status);
@@ -55,6 +57,7 @@ pub(super) fn update_status(
             .and_then(|(_, set)| find_condition(set, replica_set::FAILURE_CONDITION))
             .cloned(),
     );
+
     status["conditions"] = conditions.into();
     plan.set_status(key, deployment, status);
 }
@@ -73,6 +76,7 @@ fn available_condition(view: View, deployment: &Value, has_enough: bool) -> Valu
             "Deployment does not have minimum availability.",
         )
     };
+
     updated_at_transition(new_condition(
         deployment,
         "Available",
@@ -110,6 +114,7 @@ fn progressing_condition(
             view.now(),
         ));
     }
+
     let without_conditions = |status: &Value| {
         let mut numbers = status.clone();
         remove(&mut numbers, "conditions");
@@ -117,6 +122,7 @@ fn progressing_condition(
     };
     let has_changed = last_reason == PAUSED
         || without_conditions(at(deployment, "status")) != without_conditions(new_status);
+
     let last_change = if has_changed {
         None
     } else {
@@ -125,12 +131,14 @@ fn progressing_condition(
     let time_limit =
         SignedDuration::from_secs(int(deployment, "spec.progressDeadlineSeconds", 600));
     let deadline = last_change.unwrap_or(view.now()) + time_limit;
+
     // Stays late until something changes.
     let was_late = !has_changed && last_reason == DEADLINE_EXCEEDED;
     let is_late = !is_complete && (was_late || deadline <= view.now());
     if !is_complete && !is_late {
         plan.reconcile_at(deadline);
     }
+
     let name = newest
         .map(|(key, _)| key.name.to_string())
         .unwrap_or_default();
@@ -153,6 +161,7 @@ fn progressing_condition(
             format!("ReplicaSet \"{name}\" is progressing."),
         )
     };
+
     let mut condition = new_condition(
         deployment,
         "Progressing",

@@ -184,6 +184,7 @@ fn format_selector(stage: &Stage, outcomes: &[Outcome]) -> String {
         &[],
     )];
     lines.extend(outcome_selector(outcomes));
+
     match stage.from {
         // kwok sees a pod only after it was bound, so this stage undoes that.
         PodState::Unscheduled => {
@@ -201,6 +202,7 @@ fn format_selector(stage: &Stage, outcomes: &[Outcome]) -> String {
         }
         PodState::Deleted | PodState::BackOff | PodState::Ended => {}
     }
+
     let always = stage.ends.map(|ends| if ends { "NotIn" } else { "In" });
     lines.extend(
         always.map(|operator| format_expression(".spec.restartPolicy", operator, &["Always"])),
@@ -259,6 +261,7 @@ fn format_next(stage: &Stage, outcomes: &[Outcome]) -> String {
     } else {
         ("1", "Error")
     };
+
     match stage.effect {
         Effect::Gone | Effect::Bound => GONE.to_owned(),
         Effect::Unschedulable => UNSCHEDULABLE.to_owned(),

@@ -89,9 +89,13 @@ pub async fn connect(
 ) -> lapin::Result<Connection> {
     let tokio = Tokio::current();
     let runtime = Runtime::new(RuntimeParts::new(tokio.clone(), SocketReactor(tokio)));
-    let open =
-        move |uri: AMQPUri, runtime: SocketRuntime| open_socket(uri, certificates.clone(), runtime);
-    Connection::connector(uri, runtime, open, properties).await
+    Connection::connector(
+        uri,
+        runtime,
+        move |uri: AMQPUri, runtime: SocketRuntime| open_socket(uri, certificates.clone(), runtime),
+        properties,
+    )
+    .await
 }
 
 /// Opens a socket within a time limit. Without the limit, each attempt to reach a paused broker would keep a thread.

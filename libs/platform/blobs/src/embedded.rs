@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use embedded::Database;
 use jiff::Timestamp;
-use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
+use rusqlite::{Connection, OptionalExtension, params};
 
 use crate::{BlobEntry, Blobs, Error};
 
@@ -75,15 +75,14 @@ fn list_entries(
     limit: usize,
 ) -> rusqlite::Result<Vec<BlobEntry>> {
     let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-    let entry = |row: &Row<'_>| {
-        let modified = Timestamp::from_millisecond(row.get(1)?).unwrap_or_default();
-        Ok(BlobEntry {
-            key: row.get(0)?,
-            modified,
-        })
-    };
     db.prepare_cached(LIST)?
-        .query_map(params![from, end, limit], entry)?
+        .query_map(params![from, end, limit], |row| {
+            let modified = Timestamp::from_millisecond(row.get(1)?).unwrap_or_default();
+            Ok(BlobEntry {
+                key: row.get(0)?,
+                modified,
+            })
+        })?
         .collect()
 }
 
@@ -129,14 +128,16 @@ impl Blobs for EmbeddedBlobs {
 
     async fn delete(&self, key: &str) -> Result<(), Error> {
         let key = key.to_owned();
-        let delete = move |tx: &Transaction<'_>| {
-            let has_deleted = tx.prepare_cached(DELETE)?.execute([&key])? > 0;
-            if has_deleted && !key.starts_with(ROTATING_PREFIX) {
-                embedded::note_erasure(tx)
-            } else {
-                Ok(())
-            }
-        };
-        Ok(self.0.write(delete).await?)
+        Ok(self
+            .0
+            .write(move |tx| {
+                let has_deleted = tx.prepare_cached(DELETE)?.execute([&key])? > 0;
+                if has_deleted && !key.starts_with(ROTATING_PREFIX) {
+                    embedded::note_erasure(tx)
+                } else {
+                    Ok(())
+                }
+            })
+            .await?)
     }
 }

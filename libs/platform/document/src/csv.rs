@@ -199,11 +199,20 @@ fn has_space_behind_each(text: &str, separators: &[u8]) -> bool {
 
 /// Returns one line of CSV without its line break, quoted where needed.
 pub fn csv_line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
-    let quoted = |cell: &str| match cell.contains([',', '"', '\n', '\r']) || cell.trim() != cell {
-        true => format!("\"{}\"", cell.replace('"', "\"\"")),
-        false => cell.to_owned(),
-    };
-    cells.into_iter().map(quoted).collect::<Vec<_>>().join(",")
+    cells
+        .into_iter()
+        .map(quote_cell)
+        .collect::<Vec<_>>()
+        .join(",")
+}
+
+/// Quotes a cell if it would be read differently without quotes.
+fn quote_cell(cell: &str) -> String {
+    if cell.contains([',', '"', '\n', '\r']) || cell.trim() != cell {
+        format!("\"{}\"", cell.replace('"', "\"\""))
+    } else {
+        cell.to_owned()
+    }
 }
 
 /// Returns true if a spreadsheet may run this text as a formula, at least once its leading apostrophes are removed.

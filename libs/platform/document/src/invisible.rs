@@ -105,19 +105,23 @@ pub fn find_invisible_cause(
         .map(|(at, _)| at)
         .collect();
     // Such characters are harmless in values and comments. The cause is the first one whose correction has an effect.
-    let keeps_error = |last: &usize| {
+    let cause = suspects.partition_point(|last| {
         find_error(&correct_up_to(text, *last))
             .is_some_and(|other| other.line == error.line && other.message == error.message)
-    };
-    StrayCharacter::at(text, *suspects.get(suspects.partition_point(keeps_error))?)
+    });
+    StrayCharacter::at(text, *suspects.get(cause)?)
 }
 
 /// Returns the text as it looks, up to and including the character at the byte `last`.
 fn correct_up_to(text: &str, last: usize) -> String {
-    let correct = |(at, character): (usize, char)| match at <= last && is_disguised(character) {
-        // After a colon, it may stand in place of the space.
-        true => (character.is_whitespace() || text[..at].ends_with(':')).then_some(' '),
-        false => Some(character),
-    };
-    text.char_indices().filter_map(correct).collect()
+    let mut corrected = String::new();
+    for (at, character) in text.char_indices() {
+        if at > last || !is_disguised(character) {
+            corrected.push(character);
+        } else if character.is_whitespace() || text[..at].ends_with(':') {
+            // After a colon, it may stand in place of the space.
+            corrected.push(' ');
+        }
+    }
+    corrected
 }

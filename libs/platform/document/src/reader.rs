@@ -347,8 +347,13 @@ impl Reader {
         let Node::List(items) = value.node else {
             return self.report_wrong_type(value, "a list");
         };
-        let item = |(i, item)| YamlValue::new(item, format!("{}[{i}]", value.path));
-        Some(items.iter().enumerate().map(item).collect())
+        Some(
+            items
+                .iter()
+                .enumerate()
+                .map(|(i, item)| YamlValue::new(item, format!("{}[{i}]", value.path)))
+                .collect(),
+        )
     }
 
     /// Reads a length of time such as `30m`. A number without a unit gets the advice to add one.

@@ -5,14 +5,15 @@
 pub fn find_nearest<'t>(word: &str, table: impl IntoIterator<Item = &'t str>) -> Option<&'t str> {
     let lower = word.to_ascii_lowercase();
     let max_edits = (word.len() / 3).clamp(1, 3);
-    let has_similar_length = |known: &&str| lower.len().abs_diff(known.len()) <= max_edits;
-    let with_edits = |known: &'t str| {
-        (
-            strsim::osa_distance(&lower, &known.to_ascii_lowercase()),
-            known,
-        )
-    };
-    let candidates = table.into_iter().filter(has_similar_length).map(with_edits);
+    let candidates = table
+        .into_iter()
+        .filter(|known| lower.len().abs_diff(known.len()) <= max_edits)
+        .map(|known| {
+            (
+                strsim::osa_distance(&lower, &known.to_ascii_lowercase()),
+                known,
+            )
+        });
     candidates
         .filter(|(edits, _)| *edits <= max_edits)
         .min()

@@ -81,12 +81,12 @@ fn parse_with<T>(
 ) -> Result<T, Vec<Problem>> {
     check_copies(text).map_err(|problem| vec![*problem])?;
 
-    let find_error = |corrected: &str| {
-        let parsed = check_copies(corrected).and_then(|()| parser(corrected));
-        parsed.err().map(|error| *error)
-    };
-    parser(text).map_err(
-        |error| match find_invisible_cause(text, &error, find_error) {
+    parser(text).map_err(|error| {
+        let cause = find_invisible_cause(text, &error, |corrected| {
+            let parsed = check_copies(corrected).and_then(|()| parser(corrected));
+            parsed.err().map(|error| *error)
+        });
+        match cause {
             Some(StrayCharacter {
                 line,
                 column,
@@ -99,8 +99,8 @@ fn parse_with<T>(
                 }]
             }
             None => vec![add_advice(text, *error)],
-        },
-    )
+        }
+    })
 }
 
 /// Adds the correction to an error in a line with a Markdown fence or with tabs.

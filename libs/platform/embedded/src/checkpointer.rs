@@ -61,23 +61,9 @@ impl Checkpointer {
         let (requests, requested) = channel();
         let (answer, answers) = channel();
         let pages = log_pages.clone();
-        #[expect(
-            clippy::disallowed_methods,
-            reason = "this thread runs no asynchronous code"
-        )]
-        let copy = move || {
-            for () in requested {
-                if let Err(error) = copy_most_pages(&connection, &pages) {
-                    warn(&error);
-                    std::thread::sleep(RETRY_PAUSE);
-                }
-                // The writer has ended if it does not listen.
-                let _ended = answer.send(());
-            }
-        };
         let thread = std::thread::Builder::new()
             .name("embedded-checkpoint".to_owned())
-            .spawn(copy);
+            .spawn(move || copy_on_request(&connection, &pages, requested, answer));
         let thread = thread.map_err(|source| Error::Folder {
             path: path.to_owned(),
             source: Arc::new(source),
@@ -132,6 +118,27 @@ fn copy_most_pages(connection: &Connection, log_pages: &AtomicI32) -> rusqlite::
         if left <= MAX_LAST_PAGES || left > before / 2 {
             return Ok(());
         }
+    }
+}
+
+/// Copies most pages for each request and answers it, until the writer ends.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this thread runs no asynchronous code"
+)]
+fn copy_on_request(
+    connection: &Connection,
+    log_pages: &AtomicI32,
+    requests: Receiver<()>,
+    answers: Sender<()>,
+) {
+    for () in requests {
+        if let Err(error) = copy_most_pages(connection, log_pages) {
+            warn(&error);
+            std::thread::sleep(RETRY_PAUSE);
+        }
+        // The writer has ended if it does not listen.
+        let _ended = answers.send(());
     }
 }
 

@@ -225,19 +225,20 @@ impl Client {
             address: servers[0].clone(),
             reason: format!("no answer within {} s", SLOT_MAP_TIMEOUT.as_secs()),
         };
-        let request = |address: Address| {
-            let node = self.find_or_add_node(&address);
-            let command = &command;
-            async move {
-                let answer = node.send(command, false).await?;
-                let no_slots = || CommandError::Unreachable {
-                    address: address.clone(),
-                    reason: "it has no slots yet".into(),
-                };
-                parse_slots(&answer, &address).ok_or_else(no_slots)
-            }
-        };
-        let mut answers: FuturesUnordered<_> = servers.into_iter().map(request).collect();
+        let mut answers: FuturesUnordered<_> = servers
+            .into_iter()
+            .map(|address: Address| {
+                let node = self.find_or_add_node(&address);
+                let command = &command;
+                async move {
+                    let answer = node.send(command, false).await?;
+                    parse_slots(&answer, &address).ok_or_else(|| CommandError::Unreachable {
+                        address: address.clone(),
+                        reason: "it has no slots yet".into(),
+                    })
+                }
+            })
+            .collect();
         let first = async {
             while let Some(answer) = answers.next().await {
                 match answer {
@@ -260,14 +261,16 @@ impl Client {
 
     fn find_or_add_node(&self, address: &Address) -> Arc<Node> {
         let mut nodes = self.nodes.lock();
-        let create = || {
-            Arc::new(Node::new(
-                address.clone(),
-                self.connector.clone(),
-                ANSWER_TIMEOUT,
-            ))
-        };
-        nodes.entry(address.clone()).or_insert_with(create).clone()
+        nodes
+            .entry(address.clone())
+            .or_insert_with(|| {
+                Arc::new(Node::new(
+                    address.clone(),
+                    self.connector.clone(),
+                    ANSWER_TIMEOUT,
+                ))
+            })
+            .clone()
     }
 }
 

@@ -150,11 +150,14 @@ impl Node {
         let connection = start_connection(socket)
             .await
             .map_err(|error| self.unreachable(error.to_string()))?;
-        let no_login = |reason| CommandError::NoLogin {
-            address: self.address.clone(),
-            reason,
-        };
-        let login = self.connector.read_login().await.map_err(no_login)?;
+        let login = self
+            .connector
+            .read_login()
+            .await
+            .map_err(|reason| CommandError::NoLogin {
+                address: self.address.clone(),
+                reason,
+            })?;
         for command in login_commands(&login) {
             let answer = exchange(&connection.requests, &command, false).await;
             let answer = answer.map_err(|error| self.unreachable(error.to_string()))?;

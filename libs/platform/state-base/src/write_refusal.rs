@@ -21,15 +21,14 @@ pub async fn find_write_refusal(client: &Client) -> Option<String> {
             .map(|master| client.run_on::<i64>(master, &command)),
     )
     .await;
-    let is_refusal = |failure: &CommandError| match failure {
-        CommandError::Refused { error, .. } => error
-            .code()
-            .is_some_and(|code| REFUSAL_CODES.contains(&code)),
-        _ => false,
-    };
     answers
         .into_iter()
         .filter_map(Result::err)
-        .find(is_refusal)
+        .find(|failure| match failure {
+            CommandError::Refused { error, .. } => error
+                .code()
+                .is_some_and(|code| REFUSAL_CODES.contains(&code)),
+            _ => false,
+        })
         .map(|refusal| refusal.to_string())
 }

@@ -34,14 +34,14 @@ fn is_same_mistake(a: &Problem, b: &Problem) -> bool {
 
 /// Returns true for a warning from the API server about a field that another problem covers.
 fn is_covered_by_other(problem: &Problem, all: &[Problem]) -> bool {
-    let covers_field = |other: &Problem| {
-        let rest = problem.message.strip_prefix(&other.field);
-        other.code != CLUSTER_WARNING
-            && other.object == problem.object
-            && !other.field.is_empty()
-            && rest.is_some_and(|rest| rest.starts_with(':'))
-    };
-    problem.code == CLUSTER_WARNING && all.iter().any(covers_field)
+    problem.code == CLUSTER_WARNING
+        && all.iter().any(|other| {
+            let rest = problem.message.strip_prefix(&other.field);
+            other.code != CLUSTER_WARNING
+                && other.object == problem.object
+                && !other.field.is_empty()
+                && rest.is_some_and(|rest| rest.starts_with(':'))
+        })
 }
 
 #[cfg(test)]
@@ -50,12 +50,13 @@ mod tests {
 
     #[test]
     fn one_mistake_in_many_objects_is_one_group_and_errors_come_first() {
-        let warning = |n: usize| {
-            Problem::warning("ignored", "without effect")
-                .at("spec.x")
-                .on(format!("Pod/p{n}"))
-        };
-        let mut problems = (0..50).map(warning).collect::<Vec<_>>();
+        let mut problems = (0..50)
+            .map(|n| {
+                Problem::warning("ignored", "without effect")
+                    .at("spec.x")
+                    .on(format!("Pod/p{n}"))
+            })
+            .collect::<Vec<_>>();
         problems.push(Problem::error("deadline", "not healthy").on("Pod/p7"));
         problems
             .push(Problem::warning("cluster_warning", "spec.x: deprecated in v1.2").on("Pod/p3"));

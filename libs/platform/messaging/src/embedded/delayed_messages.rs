@@ -53,15 +53,15 @@ impl DelayedMessages {
     /// delay queue counts by the original delay, which is not stored here.
     pub(super) fn count(&self, queue: &QueueSet, delay: Delay) -> u64 {
         let now = Instant::now();
-        let fits_step = |due: &Instant| {
-            let left = due.saturating_duration_since(now);
-            let shortest = queue.delays().iter().find(|delay| left <= delay.duration());
-            shortest.or(queue.delays().last()) == Some(&delay)
-        };
         let waiting = self.waiting.lock();
         waiting
             .iter()
-            .filter(|((due, _), row)| row.queue == queue && fits_step(due))
+            .filter(|(_, row)| row.queue == queue)
+            .filter(|((due, _), _)| {
+                let left = due.saturating_duration_since(now);
+                let shortest = queue.delays().iter().find(|delay| left <= delay.duration());
+                shortest.or(queue.delays().last()) == Some(&delay)
+            })
             .count() as u64
     }
 }

@@ -101,8 +101,13 @@ impl SupervisedConnection {
     /// Waits for the connection, however long an outage lasts. Returns `None` if the supervisor has stopped.
     pub(crate) async fn wait_for_connection(&self) -> Option<Arc<Connection>> {
         let mut state = self.state.clone();
-        let is_up = |s: &ConnectionState| matches!(s, ConnectionState::Up(connection) if connection.status().connected());
-        let current = state.wait_for(is_up).await.ok()?;
+        let current = state
+            .wait_for(|state| match state {
+                ConnectionState::Up(connection) => connection.status().connected(),
+                _ => false,
+            })
+            .await
+            .ok()?;
         if let ConnectionState::Up(connection) = &*current {
             Some(connection.clone())
         } else {

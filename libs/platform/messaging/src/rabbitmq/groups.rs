@@ -142,8 +142,8 @@ impl BallotGroups {
     }
 
     fn publisher(&self, bus: &RabbitMqBus) -> &Publisher {
-        let start = || Publisher::start("ballots", &bus.broker, BALLOTS_CONFIRM_TIMEOUT);
-        self.publisher.get_or_init(start)
+        self.publisher
+            .get_or_init(|| Publisher::start("ballots", &bus.broker, BALLOTS_CONFIRM_TIMEOUT))
     }
 
     /// Declares a group's queues and connects the publisher.

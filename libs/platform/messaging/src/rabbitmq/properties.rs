@@ -165,24 +165,25 @@ fn find_header<'a>(properties: &'a BasicProperties, name: &str) -> Option<&'a AM
 }
 
 fn read_headers(table: &FieldTable) -> BTreeMap<String, String> {
-    let is_internal = |name: &str| {
-        [
-            RETRIES_HEADER,
-            PANICS_HEADER,
-            REDELIVERIES_HEADER,
-            CRASHES_HEADER,
-            SCAN_HEADER,
-        ]
-        .contains(&name)
-            || name.starts_with("x-")
-    };
-    let values = table
+    table
         .inner()
         .iter()
-        .filter(|(name, _)| !is_internal(name.as_str()));
-    values
+        .filter(|(name, _)| !is_internal_header(name.as_str()))
         .filter_map(|(name, value)| Some((name.to_string(), read_text(value)?)))
         .collect()
+}
+
+/// Returns whether the bus or the broker sets this header.
+fn is_internal_header(name: &str) -> bool {
+    [
+        RETRIES_HEADER,
+        PANICS_HEADER,
+        REDELIVERIES_HEADER,
+        CRASHES_HEADER,
+        SCAN_HEADER,
+    ]
+    .contains(&name)
+        || name.starts_with("x-")
 }
 
 fn read_text(value: &AMQPValue) -> Option<String> {

@@ -32,15 +32,13 @@ pub enum InvalidGroups {
 /// # Errors
 /// If a name is invalid, or the process uses other groups already.
 pub fn set_ballot_groups(names: &[String]) -> Result<(), InvalidGroups> {
-    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     for (position, name) in names.iter().enumerate() {
+        let is_plain = name
+            .bytes()
+            .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
         let is_taken = [VOTES.short_name(), SCORES.short_name()].contains(&name.as_str())
             || names[..position].contains(name);
-        if is_taken
-            || name.is_empty()
-            || name.len() > MAX_NAME_BYTES
-            || !name.bytes().all(is_allowed)
-        {
+        if is_taken || name.is_empty() || name.len() > MAX_NAME_BYTES || !is_plain {
             return Err(InvalidGroups::Name(name.clone()));
         }
     }

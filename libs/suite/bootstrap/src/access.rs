@@ -155,8 +155,10 @@ impl Access {
         }
         let (id, secret) = token::parse_token(presented.trim()).ok_or(AccessError::Unknown)?;
         let token = self.find_token(id).await?;
-        let matches = token::verify_secret(token.as_deref(), secret);
-        token.filter(|_| matches).ok_or(AccessError::Unknown)
+        if !token::verify_secret(token.as_deref(), secret) {
+            return Err(AccessError::Unknown);
+        }
+        token.ok_or(AccessError::Unknown)
     }
 
     /// Checks again whether the sender of this header `Authorization` has a scope. Streams call this while they are

@@ -93,12 +93,13 @@ impl ApplierClient {
         query: &[(&str, &str)],
         follow: bool,
     ) -> Result<Response, HttpError> {
-        let slot = match follow {
-            true => try_reserve(
+        let slot = if follow {
+            try_reserve(
                 &self.followed_logs,
                 "too many logs are being followed; try again later",
-            )?,
-            false => reserve_slot(&self.calls)?,
+            )?
+        } else {
+            reserve_slot(&self.calls)?
         };
         let mut url = reqwest::Url::parse(&format!("{}/internal/logs", self.url))
             .map_err(|_| misconfigured())?;

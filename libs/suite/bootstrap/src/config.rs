@@ -119,13 +119,15 @@ impl Layers {
         for (key, value) in values.unwrap_or_default() {
             let found = self.find_setting(&key, &format!("{file}: `{key}`"));
             // An invisible character makes a known key unknown, and a number or list a text.
-            let is_text = |default: &&Value| default.is_string() || default.is_null();
+            let expects_text = found
+                .as_ref()
+                .is_ok_and(|default| default.is_string() || default.is_null());
             let suspect = if found.is_err() {
                 Some(key.as_str())
             } else {
                 value.as_str()
             };
-            if !found.as_ref().is_ok_and(is_text)
+            if !expects_text
                 && suspect.and_then(document::find_stray_character).is_some()
                 && let Some(mistake) = describe_stray_character(&text)
             {
@@ -272,11 +274,12 @@ fn split_list(text: &str) -> impl Iterator<Item = &str> {
 }
 
 fn parse_pairs(text: &str, source: &str) -> Result<Value, ConfigError> {
-    let pair = |part: &str| {
-        part.split_once('=')
-            .map(|(k, v)| (k.to_owned(), Value::from(v)))
-    };
-    let pairs: Option<Map<_, _>> = split_list(text).map(pair).collect();
+    let pairs: Option<Map<_, _>> = split_list(text)
+        .map(|part| {
+            part.split_once('=')
+                .map(|(k, v)| (k.to_owned(), Value::from(v)))
+        })
+        .collect();
     pairs
         .map(Value::Object)
         .ok_or_else(|| wrong_type(source, "key=value pairs, separated by commas"))

@@ -182,14 +182,15 @@ async fn connect_redis<T>(
 ) -> Result<T, ConnectError> {
     MissingSettings::check(|missing| platform.require_redis(missing))?;
     let backend = Backend::new("redis", "Redis", &platform.redis);
-    let attempt = async || {
-        connect(platform.redis.expose())
-            .await
-            .map_err(|error| match error {
-                redis::ConnectError::Url(_) => AttemptError::Setting(error.to_string()),
-                redis::ConnectError::Unreachable(reason) => AttemptError::Unavailable(reason),
-                error => AttemptError::Refused(error.to_string()),
-            })
-    };
-    backend.connect(attempt).await
+    backend
+        .connect(async || {
+            connect(platform.redis.expose())
+                .await
+                .map_err(|error| match error {
+                    redis::ConnectError::Url(_) => AttemptError::Setting(error.to_string()),
+                    redis::ConnectError::Unreachable(reason) => AttemptError::Unavailable(reason),
+                    error => AttemptError::Refused(error.to_string()),
+                })
+        })
+        .await
 }

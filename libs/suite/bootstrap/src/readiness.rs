@@ -141,13 +141,16 @@ impl Readiness {
         );
         let mut refusing = Outages::new();
         for (name, refusal) in refusals {
-            let reason = refusal
-                .ok()
-                .flatten()
-                .filter(|_| !outages.contains_key(name));
+            let reason = if outages.contains_key(name) {
+                None
+            } else {
+                refusal.ok().flatten()
+            };
             metrics::gauge!("marea_dependency_refuses_writes", "dependency" => name)
                 .set(u8::from(reason.is_some()));
-            refusing.extend(reason.map(|reason| (name, reason)));
+            if let Some(reason) = reason {
+                refusing.insert(name, reason);
+            }
         }
         let (tolerated, missing) = outages
             .into_iter()

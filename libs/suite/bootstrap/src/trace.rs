@@ -57,9 +57,12 @@ pub(crate) fn find_trace_id(traceparent: &str) -> Option<&str> {
 
 /// Makes `span` a child of the span in `traceparent`, if there is one.
 pub fn continue_trace(span: &Span, traceparent: Option<&str>) {
-    let Some(parent) = traceparent.filter(|_| telemetry::sends_traces()) else {
+    let Some(parent) = traceparent else {
         return;
     };
+    if !telemetry::sends_traces() {
+        return;
+    }
     let carrier = HashMap::from([(HEADER.to_owned(), parent.to_owned())]);
     let context: Context = TraceContextPropagator::new().extract(&carrier);
     if context.span().span_context().is_valid() {

@@ -50,9 +50,10 @@ impl ComputationResult {
         let Self {
             client, response, ..
         } = self;
-        let read =
-            move |part: reqwest::Result<_>| part.map(Vec::from).map_err(|e| client.unreachable(&e));
-        response.bytes_stream().map(read).boxed()
+        response
+            .bytes_stream()
+            .map(move |part| part.map(Vec::from).map_err(|e| client.unreachable(&e)))
+            .boxed()
     }
 
     /// Returns the lines of a text.
@@ -67,8 +68,10 @@ fn read_file_name(disposition: &str) -> &str {
         .split(';')
         .find_map(|parameter| parameter.trim().strip_prefix("filename="));
     let name = name.unwrap_or_default().trim_matches('"');
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    if name.chars().all(is_plain) && !name.starts_with('.') {
+    let is_plain = name
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    if is_plain && !name.starts_with('.') {
         name
     } else {
         ""
@@ -98,8 +101,10 @@ impl Client {
             &present_parameters(options.shared_query().into_iter()),
         )?;
         let key = key.map_or_else(new_idempotency_key, str::to_owned);
-        let complete = |r| attach_computation(r, computation).header("idempotency-key", &key);
-        self.request_json(Method::POST, url, complete).await
+        self.request_json(Method::POST, url, |r| {
+            attach_computation(r, computation).header("idempotency-key", &key)
+        })
+        .await
     }
 
     /// Runs a computation as a new revision of a task.
@@ -111,8 +116,10 @@ impl Client {
     ) -> Result<Accepted, Error> {
         let url = self.build_url(&["swj", task], &options.revision_query())?;
         let key = new_idempotency_key();
-        let complete = |r| attach_computation(r, computation).header("idempotency-key", &key);
-        self.request_json(Method::PUT, url, complete).await
+        self.request_json(Method::PUT, url, |r| {
+            attach_computation(r, computation).header("idempotency-key", &key)
+        })
+        .await
     }
 
     /// Returns the result of a computation.

@@ -341,14 +341,11 @@ impl Client {
             definition,
             plain_quotes,
         } = serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
-        let describe_first = |problems: Vec<task_model::Problem>| {
-            problems
-                .first()
-                .map(ToString::to_string)
-                .unwrap_or_default()
-        };
-        let definition = Definition::parse_canonical_json(definition.get())
-            .map_err(|problems| unexpected(describe_first(problems)))?;
+        let definition =
+            Definition::parse_canonical_json(definition.get()).map_err(|problems| {
+                let first = problems.first().map(ToString::to_string);
+                unexpected(first.unwrap_or_default())
+            })?;
         Ok((
             contest,
             if plain_quotes {
@@ -412,11 +409,12 @@ impl Client {
         query: &[(&str, &str)],
     ) -> Result<Lines, Error> {
         let url = self.build_url(&["contests", contest, "standings"], query)?;
-        let stream = |r: reqwest::RequestBuilder| r.header(header::ACCEPT, "text/event-stream");
-        Ok(
-            Lines::new(self.clone(), self.send(&Method::GET, &url, stream).await?)
-                .with_whole_lines(),
-        )
+        let response = self
+            .send(&Method::GET, &url, |request| {
+                request.header(header::ACCEPT, "text/event-stream")
+            })
+            .await?;
+        Ok(Lines::new(self.clone(), response).with_whole_lines())
     }
 
     /// Returns a page of the log. [`name_field_filter`] returns the parameters that filter by fields.

@@ -2,8 +2,6 @@
 
 use std::{error::Error as StdError, fmt, time::Duration};
 
-use task_model::Problem;
-
 use crate::ProblemDetails;
 
 /// Maximum number of ballots that an error lists.
@@ -92,13 +90,12 @@ impl fmt::Display for Refusal {
             (true, true) => write!(f, "the server returned status {status}")?,
         }
         // The detail already contains problems that concern the whole request, and may contain the first other one.
-        let new = |problem: &&Problem| {
-            (!problem.file.is_empty() || !detail.ends_with(&problem.message))
-                && *detail != problem.to_string()
-        };
         errors
             .iter()
-            .filter(new)
+            .filter(|problem| {
+                (!problem.file.is_empty() || !detail.ends_with(&problem.message))
+                    && *detail != problem.to_string()
+            })
             .try_for_each(|problem| write!(f, "\n{problem}"))?;
         #[cfg(feature = "platform")]
         self.rejected

@@ -100,9 +100,12 @@ impl Client {
             server: shown.clone(),
             reason,
         };
-        let url = Url::parse(base).map_err(|e| match base.contains("://") {
-            true => invalid(format!("{EXPECTED_ADDRESS} ({e})")),
-            false => invalid(format!("{EXPECTED_ADDRESS}, perhaps http://{shown}")),
+        let url = Url::parse(base).map_err(|e| {
+            if base.contains("://") {
+                invalid(format!("{EXPECTED_ADDRESS} ({e})"))
+            } else {
+                invalid(format!("{EXPECTED_ADDRESS}, perhaps http://{shown}"))
+            }
         })?;
         if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
             return Err(invalid(EXPECTED_ADDRESS.to_owned()));

@@ -10,7 +10,7 @@ use reqwest::{
     Method, RequestBuilder,
     multipart::{Form as Multipart, Part},
 };
-use task_model::{ObjectStatus, State, TaskStatus};
+use task_model::{State, TaskStatus};
 
 use crate::{
     Accepted, Client, ComputationResult, Error, RevisionOptions,
@@ -165,11 +165,12 @@ impl Client {
 
     /// Like [`Client::get_progress`], but saves the request if the objects of the task show that it is something else.
     pub async fn find_progress(&self, task: &TaskStatus) -> Result<Option<RunStatus>, Error> {
-        let is_coordinator =
-            |status: &ObjectStatus| status.object.to_string() == format!("Job/{}-run", task.name);
+        let has_coordinator = task
+            .objects
+            .iter()
+            .any(|status| status.object.to_string() == format!("Job/{}-run", task.name));
         // Until the coordinator is applied, the status has no object, or the Secret that names an outage.
-        let may_run = task.objects.iter().any(is_coordinator)
-            || (task.objects.len() <= 1 && task.state != State::Done);
+        let may_run = has_coordinator || (task.objects.len() <= 1 && task.state != State::Done);
         if may_run && !task.state.is_deletion() {
             self.get_progress(&task.id.to_string()).await
         } else {

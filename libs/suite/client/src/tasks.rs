@@ -185,11 +185,11 @@ impl Upload {
     }
 
     pub(crate) fn attach_files(&self, request: RequestBuilder) -> RequestBuilder {
-        let part =
-            |file: &SourceFile| Part::text(file.content.clone()).file_name(file.name.clone());
-        let form = self.files.iter().fold(Multipart::new(), |form, file| {
-            form.part("files", part(file))
-        });
+        let mut form = Multipart::new();
+        for file in &self.files {
+            let part = Part::text(file.content.clone()).file_name(file.name.clone());
+            form = form.part("files", part);
+        }
         let request = match self.if_match {
             Some(revision) => request.header("if-match", format!("\"{revision}\"")),
             None => request,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use reqwest::{Method, RequestBuilder, header};
+use reqwest::{Method, header};
 use version_board::{DeployedRelease, ReportBody, VersionBoard};
 
 use crate::{Client, Error, ReportReceipt, ServiceVersions};
@@ -68,15 +68,17 @@ impl Client {
             &["versions"],
             &[selection.query(), vec![("wait", wait.as_str())]].concat(),
         )?;
-        let complete = |request: RequestBuilder| {
-            let request = request.header(header::ACCEPT, "application/json");
-            if known.is_empty() {
-                request
-            } else {
-                request.header(header::IF_NONE_MATCH, known)
-            }
-        };
-        let response = match self.send(&Method::GET, &url, complete).await {
+        let answer = self
+            .send(&Method::GET, &url, |request| {
+                let request = request.header(header::ACCEPT, "application/json");
+                if known.is_empty() {
+                    request
+                } else {
+                    request.header(header::IF_NONE_MATCH, known)
+                }
+            })
+            .await;
+        let response = match answer {
             Err(error) if error.status() == Some(304) => return Ok(None),
             answer => answer?,
         };
@@ -87,14 +89,11 @@ impl Client {
             .unwrap_or_default()
             .to_owned();
         let body = response.bytes().await.map_err(|e| self.unreachable(&e))?;
-        let unexpected = |e: serde_json::Error| Error::Unexpected {
+        let board = serde_json::from_slice(&body).map_err(|e| Error::Unexpected {
             path: url.path().to_owned(),
             reason: e.to_string(),
-        };
-        Ok(Some(TaggedBoard {
-            board: serde_json::from_slice(&body).map_err(unexpected)?,
-            tag,
-        }))
+        })?;
+        Ok(Some(TaggedBoard { board, tag }))
     }
 
     /// Returns one service in all environments, with its workloads.

@@ -41,22 +41,24 @@ pub fn build_report(readings: &[Reading], installation: Installation) -> Flow {
     let nothing = Reading::new(Timestamp::UNIX_EPOCH, Duration::ZERO);
     let now = readings.last().unwrap_or(&nothing);
     let queues = list_queues(now);
-    let describe_service = |name| ServiceFlow {
-        name: String::from(name),
-        replicas: read_count(now, Measure::Replicas, name),
-        requests_per_second: read_figure(now, Measure::Requests, name),
-        errors_per_second: read_figure(now, Measure::Errors, name),
-        p99_seconds: read_p99(now, name),
-        queue: CONSUMERS
-            .contains(&name)
-            .then(|| sum_queues(now, name, &queues)),
-        scaling: installation.scaling.get(name).copied().unwrap_or_default(),
-    };
+    let services = list_services()
+        .map(|name| ServiceFlow {
+            name: String::from(name),
+            replicas: read_count(now, Measure::Replicas, name),
+            requests_per_second: read_figure(now, Measure::Requests, name),
+            errors_per_second: read_figure(now, Measure::Errors, name),
+            p99_seconds: read_p99(now, name),
+            queue: CONSUMERS
+                .contains(&name)
+                .then(|| sum_queues(now, name, &queues)),
+            scaling: installation.scaling.get(name).copied().unwrap_or_default(),
+        })
+        .collect();
     let mut flow = Flow {
         source: installation.source,
         measured: readings.last().map(|reading| reading.at),
         findings: vec![],
-        services: list_services().map(describe_service).collect(),
+        services,
         dead_letters: read_count(now, Measure::Depth, DEAD_LETTERS),
         ballots: describe_ballots(readings),
         stores: list_stores(now, &installation.replaced_stores),
@@ -107,7 +109,11 @@ fn list_queues(now: &Reading) -> Vec<QueueFlow> {
         .list_parts(Measure::Depth)
         .chain(now.list_parts(Measure::Handled))
         .collect();
-    let describe = |name: &str| {
+    let mut queues = Vec::new();
+    for name in names {
+        let Some(consumer) = find_consumer(name) else {
+            continue;
+        };
         let handled = now.get(Measure::Handled, name);
         let arrived = handled
             .zip(now.get(Measure::Growth, name))
@@ -117,13 +123,12 @@ fn list_queues(now: &Reading) -> Vec<QueueFlow> {
             in_per_second: arrived.map(round_figure),
             out_per_second: handled.map(round_figure),
         };
-        Some(QueueFlow {
+        queues.push(QueueFlow {
             name: name.to_owned(),
-            consumer: find_consumer(name)?.to_owned(),
+            consumer: consumer.to_owned(),
             figures,
-        })
-    };
-    let mut queues: Vec<_> = names.into_iter().filter_map(describe).collect();
+        });
+    }
     // The broker has the queues of a group only once a ballot was sent to them.
     let has_ballot_queues = now.get(Measure::Depth, "tally").is_some();
     queues.retain(|queue| {
@@ -189,13 +194,6 @@ fn build_history(readings: &[Reading], rules: &[RuleFlow]) -> FlowHistory {
             },
         )
     };
-    let choose_load = |name| {
-        if CONSUMERS.contains(&name) {
-            Measure::Depth
-        } else {
-            Measure::Requests
-        }
-    };
     FlowHistory {
         times: readings
             .iter()
@@ -204,7 +202,14 @@ fn build_history(readings: &[Reading], rules: &[RuleFlow]) -> FlowHistory {
         accepted: list(Measure::Accepted, BALLOTS),
         counted: list(Measure::Counted, BALLOTS),
         services: list_services()
-            .map(|name| describe(name, choose_load(name), Measure::Replicas))
+            .map(|name| {
+                let load = if CONSUMERS.contains(&name) {
+                    Measure::Depth
+                } else {
+                    Measure::Requests
+                };
+                describe(name, load, Measure::Replicas)
+            })
             .collect(),
         rules: rules
             .iter()

@@ -202,7 +202,11 @@ impl TaskServers {
     }
 
     fn real_storage(&self) -> Option<&Storage> {
-        self.0.storage.as_ref().filter(|_| !self.0.is_simulated)
+        if self.0.is_simulated {
+            None
+        } else {
+            self.0.storage.as_ref()
+        }
     }
 
     /// Opens the pieces and outputs of a task's computation; `None` without a storage.

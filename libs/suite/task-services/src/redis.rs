@@ -26,7 +26,7 @@ use self::{
     commands::CommandRules,
     node::ClusterNode,
     register::{Register, UserEntry},
-    users::{ListedUser, UserList},
+    users::UserList,
 };
 use crate::{
     Error, RedisSettings,
@@ -187,12 +187,12 @@ async fn repair_node(
     let listed = listed?;
     let rules = CommandRules::read(node).await?;
     let fingerprint = rules.fingerprint();
-    let is_current =
-        |user: &ListedUser, hash: &str| user.hash == hash && user.fingerprint == fingerprint;
     for (task, entry) in entries {
         match entry {
             UserEntry::Active(hash)
-                if !listed.get(task).is_some_and(|user| is_current(user, hash)) =>
+                if !listed
+                    .get(task)
+                    .is_some_and(|user| user.hash == *hash && user.fingerprint == fingerprint) =>
             {
                 repaired.push(*task);
                 users::set_user(node, *task, hash, &rules).await?;

@@ -18,13 +18,12 @@ pub(crate) async fn limit_time<T>(
     server: TaskServer,
     change: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
-    let late = |_| {
-        Err(Error::failed(
-            server,
-            format_args!("not finished within {} s", CHANGE_TIMEOUT.as_secs()),
-        ))
-    };
     tokio::time::timeout(CHANGE_TIMEOUT, change)
         .await
-        .unwrap_or_else(late)
+        .unwrap_or_else(|_| {
+            Err(Error::failed(
+                server,
+                format_args!("not finished within {} s", CHANGE_TIMEOUT.as_secs()),
+            ))
+        })
 }

@@ -154,9 +154,9 @@ impl Inner {
 }
 
 async fn with_timeout<T>(answer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    let late =
-        |_elapsed| Error::Unavailable(format!("no answer within {} s", READ_TIMEOUT.as_secs()));
     tokio::time::timeout(READ_TIMEOUT, answer)
         .await
-        .map_err(late)?
+        .map_err(|_elapsed| {
+            Error::Unavailable(format!("no answer within {} s", READ_TIMEOUT.as_secs()))
+        })?
 }

@@ -93,14 +93,14 @@ pub(super) fn create_routes(api: OpenApi, documented_routes: Option<&str>) -> Ro
     let json = Bytes::from(
         render_document(api, documented_routes).expect("the routes are generated JSON"),
     );
-    let json = move || async move { ([(header::CONTENT_TYPE, "application/json")], json) };
+    let response = ([(header::CONTENT_TYPE, "application/json")], json);
     let assets = generate_routes(ApiDefinition {
         uri_prefix: ASSETS_PATH,
         api_definition: OpenApiSource::Uri(DOCUMENT_PATH),
         title: Some("Marea: API"),
     });
     Router::new()
-        .route(DOCUMENT_PATH, get(json))
+        .route(DOCUMENT_PATH, get(move || async move { response }))
         .route("/docs", get(|| async { Html(PAGE) }))
         .merge(assets)
 }

@@ -16,7 +16,9 @@ pub fn stream_written(
     let (sender, mut receiver) = mpsc::channel(WAITING_BUFFERS);
     tokio::task::spawn_blocking(move || {
         let mut writer = BodyWriter(sender);
-        if let Some(error) = write(&mut writer).err().filter(|_| !writer.0.is_closed()) {
+        if let Err(error) = write(&mut writer)
+            && !writer.0.is_closed()
+        {
             tracing::warn!(%error, "response cut off");
             let _ = writer.0.blocking_send(Err(error));
         }

@@ -133,14 +133,16 @@ impl Bucket {
 
     /// Deletes objects, each with a request of its own.
     pub async fn delete_each(&self, keys: &[String]) -> Result<(), Error> {
-        let delete = async |key: &String| {
-            let response = self.send(Method::DELETE, key, &[], Bytes::new()).await?;
-            Answer::read(response).await?.accept(&["NoSuchKey"])
-        };
         for group in keys.chunks(MAX_DELETIONS) {
-            futures::future::try_join_all(group.iter().map(delete)).await?;
+            futures::future::try_join_all(group.iter().map(|key| self.delete_object(key))).await?;
         }
         Ok(())
+    }
+
+    /// Deletes one object. A missing object is no error.
+    async fn delete_object(&self, key: &str) -> Result<Option<String>, Error> {
+        let response = self.send(Method::DELETE, key, &[], Bytes::new()).await?;
+        Answer::read(response).await?.accept(&["NoSuchKey"])
     }
 
     /// Deletes the parts of unfinished uploads to keys that begin with `prefix`.

@@ -103,8 +103,10 @@ pub(super) fn read_location(
 fn parse_prefix(path: &str) -> Result<String, SettingsError> {
     let prefix = path.trim_matches('/');
     // Other characters have a meaning in policies or need escapes.
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._/".contains(c);
-    if !prefix.chars().all(is_plain) {
+    let is_plain = prefix
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "-._/".contains(c));
+    if !is_plain {
         return Err(SettingsError::new(
             URL,
             "expected a prefix of letters, digits, `-`, `.`, `_` and `/`",

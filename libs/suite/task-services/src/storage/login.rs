@@ -112,14 +112,12 @@ impl StorageOptions {
     pub fn find(&self, keys: &[AmazonS3ConfigKey]) -> Option<String> {
         for layer in &self.layers {
             for key in keys {
-                let is_wanted = |name: &str| {
+                let found = layer.iter().find(|(name, value)| {
                     name.parse::<AmazonS3ConfigKey>()
                         .is_ok_and(|named| named == *key)
-                };
-                if let Some((_, value)) = layer
-                    .iter()
-                    .find(|(name, value)| is_wanted(name) && !value.is_empty())
-                {
+                        && !value.is_empty()
+                });
+                if let Some((_, value)) = found {
                     return Some(value.clone());
                 }
             }

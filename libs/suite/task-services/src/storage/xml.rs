@@ -121,11 +121,13 @@ pub(super) struct Upload {
 
 /// Returns the body of `DeleteObjects`.
 pub(super) fn encode_deletion(keys: &[String]) -> String {
-    // Parsers read an unescaped carriage return as a line feed.
-    let escape_key = |key: &String| escape(key.as_str()).replace('\r', "&#13;");
     let objects: String = keys
         .iter()
-        .map(|key| format!("<Object><Key>{}</Key></Object>", escape_key(key)))
+        .map(|key| {
+            // Parsers read an unescaped carriage return as a line feed.
+            let escaped = escape(key.as_str()).replace('\r', "&#13;");
+            format!("<Object><Key>{escaped}</Key></Object>")
+        })
         .collect();
     format!(r#"<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{objects}</Delete>"#)
 }

@@ -153,9 +153,8 @@ fn read_settings(
         report.warn(&min_field, "no_autoscaler", message);
         return None;
     }
-    if let Some(field) = max_field
-        .as_ref()
-        .filter(|_| max_replicas > tenant.max_replicas)
+    if let Some(field) = &max_field
+        && max_replicas > tenant.max_replicas
     {
         let message = format!(
             "autoscalers of this tenant are limited to {} pods; use a lower value",
@@ -212,15 +211,13 @@ fn find_free_name(worker: &Object, objects: &[Object], added: &[Value], tenant: 
     let own = objects
         .iter()
         .filter(|o| o.kind.id == Kind::HorizontalPodAutoscaler && o.namespace(tenant) == namespace);
-    let own = own.map(Object::name).collect::<Vec<_>>();
-    let taken = |name: &str| {
-        let is_same = |hpa: &Value| {
-            hpa["metadata"]["name"] == name && hpa["metadata"]["namespace"] == namespace
-        };
-        own.contains(&name) || added.iter().any(is_same)
-    };
+    let added = added
+        .iter()
+        .filter(|hpa| hpa["metadata"]["namespace"] == namespace)
+        .filter_map(|hpa| hpa["metadata"]["name"].as_str());
+    let taken: Vec<&str> = own.map(Object::name).chain(added).collect();
     let mut name = worker.name().to_owned();
-    while taken(&name) {
+    while taken.contains(&name.as_str()) {
         name.push_str("-auto");
     }
     name

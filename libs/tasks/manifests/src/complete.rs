@@ -191,13 +191,10 @@ impl RenderContext<'_> {
                 is_added = true;
             }
             if is_added {
-                added.push(name);
+                let label = if name == "cpu" { "CPU" } else { "memory" };
+                added.push(format!("{amount} {label}"));
             }
         }
-        let describe = |name: &str| match name {
-            "cpu" => format!("{} CPU", self.tenant.default_requests.cpu),
-            _ => format!("{} memory", self.tenant.default_requests.memory),
-        };
         for container in containers_mut(spec) {
             if container
                 .get("resources")
@@ -207,11 +204,7 @@ impl RenderContext<'_> {
                 container.remove("resources");
             }
         }
-        added
-            .into_iter()
-            .map(describe)
-            .collect::<Vec<_>>()
-            .join(", ")
+        added.join(", ")
     }
 }
 

@@ -204,32 +204,10 @@ fn write_block(text: &mut String, value: &str, indent: usize) {
 
 /// Returns true if the text can be written without quotes.
 fn fits_plain_style(value: &str) -> bool {
-    let inner = |c: char| {
-        c.is_ascii_alphanumeric()
-            || matches!(
-                c,
-                '-' | '_'
-                    | '.'
-                    | '/'
-                    | '@'
-                    | '+'
-                    | '$'
-                    | '('
-                    | ')'
-                    | '='
-                    | ','
-                    | ';'
-                    | '%'
-                    | '*'
-                    | '!'
-                    | ' '
-                    | ':'
-            )
-    };
-    let first =
-        |c: char| c.is_ascii_alphanumeric() || matches!(c, '/' | '.' | '_' | '$' | '(' | '+');
-    value.starts_with(first)
-        && value.chars().all(inner)
+    value.starts_with(|c: char| c.is_ascii_alphanumeric() || "/._$(+".contains(c))
+        && value
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-_./@+$()=,;%*! :".contains(c))
         && !value.ends_with([' ', ':'])
         && !value.contains(": ")
         && value.len() < 1_000

@@ -16,7 +16,6 @@ use crate::{
 /// Returns true if a revert from one revision to the other would change nothing. An installation and an upgrade of the
 /// same files are equal, although they apply other hooks.
 pub fn have_same_objects(one: &Rendered, other: &Rendered) -> bool {
-    let left_out = || one.left_out.iter().chain(&other.left_out);
     let index = |revision: &Rendered| {
         let mut objects: BTreeMap<_, _> = revision
             .objects
@@ -31,8 +30,9 @@ pub fn have_same_objects(one: &Rendered, other: &Rendered) -> bool {
                 )
             })
             .collect();
-        left_out()
-            .for_each(|hook| drop(objects.remove(&(hook.namespace.clone(), hook.to_string()))));
+        for hook in one.left_out.iter().chain(&other.left_out) {
+            objects.remove(&(hook.namespace.clone(), hook.to_string()));
+        }
         objects
     };
 

@@ -43,13 +43,14 @@ pub fn list_growth(earlier: &Rendered, next: &Rendered) -> Vec<String> {
     let before: BTreeMap<_, _> = list_objects(earlier)
         .map(|object| (identify(object), object))
         .collect();
-    let describe = |object| {
-        let id @ (kind, _, name) = identify(object);
-        let is_extra = is_extra(next, object);
-        let reason = explain_growth(before.get(&id).copied(), object, is_extra)?;
-        Some(format!("{kind}/{name} {reason}"))
-    };
-    let mut found: Vec<_> = list_objects(next).filter_map(describe).collect();
+    let mut found: Vec<_> = list_objects(next)
+        .filter_map(|object| {
+            let id @ (kind, _, name) = identify(object);
+            let is_extra = is_extra(next, object);
+            let reason = explain_growth(before.get(&id).copied(), object, is_extra)?;
+            Some(format!("{kind}/{name} {reason}"))
+        })
+        .collect();
     let sums = sum_servers(earlier).into_iter().zip(sum_servers(next));
     let raised = sums.flat_map(|(old, new)| {
         [
@@ -64,9 +65,12 @@ pub fn list_growth(earlier: &Rendered, next: &Rendered) -> Vec<String> {
         .collect();
     raised.sort_unstable();
     raised.dedup();
-    found.extend(
-        (!raised.is_empty()).then(|| format!("its pods may request more {}", raised.join(" and "))),
-    );
+    if !raised.is_empty() {
+        found.push(format!(
+            "its pods may request more {}",
+            raised.join(" and ")
+        ));
+    }
     found
 }
 
@@ -131,9 +135,9 @@ fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'
         return Some("has another schedule");
     }
     let [old, new] = [old, spec].map(sum_amounts);
-    let is_raised =
-        |(field, amount): (&String, &f64)| *amount > old.get(field).unwrap_or(&0.0) + TOLERANCE;
-    new.iter().any(is_raised).then_some("requests more")
+    new.iter()
+        .any(|(field, amount)| *amount > old.get(field).unwrap_or(&0.0) + TOLERANCE)
+        .then_some("requests more")
 }
 
 fn has_pod_field(value: &Value) -> bool {
@@ -156,24 +160,21 @@ fn sum_amounts(spec: &Value) -> BTreeMap<String, f64> {
                 pending.extend(items.iter().map(|item| (path.clone(), item, is_amount)))
             }
             Value::Object(fields) => {
-                // A limit counts only where it stands for the request.
-                let is_covered = |name: &str| {
-                    name == "limits"
-                        && fields.get("requests").is_some_and(|requests| {
-                            value[name].as_object().is_some_and(|limits| {
-                                limits.keys().all(|key| !requests[key].is_null())
-                            })
-                        })
-                };
-                pending.extend(fields.iter().filter(|(name, _)| !is_covered(name)).map(
-                    |(name, value)| {
-                        let names_amount = AMOUNT_FIELDS
-                            .iter()
-                            .any(|end| name.to_lowercase().ends_with(end));
-                        let name = if name == "limits" { "requests" } else { name };
-                        (format!("{path}.{name}"), value, is_amount || names_amount)
-                    },
-                ));
+                for (name, value) in fields {
+                    // A limit counts only where it stands for the request.
+                    if name == "limits"
+                        && let Some(requests) = fields.get("requests")
+                        && let Some(limits) = value.as_object()
+                        && limits.keys().all(|key| !requests[key].is_null())
+                    {
+                        continue;
+                    }
+                    let names_amount = AMOUNT_FIELDS
+                        .iter()
+                        .any(|end| name.to_lowercase().ends_with(end));
+                    let name = if name == "limits" { "requests" } else { name };
+                    pending.push((format!("{path}.{name}"), value, is_amount || names_amount));
+                }
             }
             _ if is_amount => {
                 *sums.entry(path).or_default() += read_amount(value).unwrap_or_default()
@@ -239,9 +240,10 @@ fn list_replica_bounds(object: &Value) -> Vec<ReplicaBounds> {
             .unwrap_or(KEDA_MAX_REPLICAS);
         return vec![read(workload, &spec["minReplicaCount"], &max.into())];
     }
-    let files = object["data"]
-        .as_object()
-        .filter(|_| !object["metadata"]["labels"][SCALING_RULES].is_null());
+    if object["metadata"]["labels"][SCALING_RULES].is_null() {
+        return vec![];
+    }
+    let files = object["data"].as_object();
     let mut bounds = vec![];
     for (name, text) in files.into_iter().flatten() {
         let file = SourceFile {

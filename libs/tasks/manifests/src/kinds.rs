@@ -69,11 +69,9 @@ pub fn decide_kind(api_version: &str, kind: &str, tenant: &Tenant) -> KindDecisi
     if let Some(extra) = extras.find(|extra| extra.kind == kind && extra.name.group() == group) {
         return refuse_extra_version(api_version, extra, tenant);
     }
-    let served = ALLOWED_KINDS
-        .iter()
-        .find(|k| k.kind == kind)
-        .filter(|_| is_kubernetes_group(group));
-    if let Some(served) = served {
+    if is_kubernetes_group(group)
+        && let Some(served) = ALLOWED_KINDS.iter().find(|k| k.kind == kind)
+    {
         return refuse_version(api_version, served);
     }
 
@@ -81,7 +79,11 @@ pub fn decide_kind(api_version: &str, kind: &str, tenant: &Tenant) -> KindDecisi
         .iter()
         .map(|k| k.kind)
         .chain(["Namespace", "List"]);
-    let near = document::find_nearest(kind, known).filter(|_| is_kubernetes_group(group));
+    let near = if is_kubernetes_group(group) {
+        document::find_nearest(kind, known)
+    } else {
+        None
+    };
     let message = match (suggest_alternative(kind), near) {
         (None, Some(near)) if find_kubernetes_kind(api_version, kind).is_none() => {
             format!("unknown kind {kind}: did you mean {near}?")

@@ -214,7 +214,11 @@ pub fn render_revision(
             ..complete_objects(files, &objects, &context, occasion, &mut report)
         }
     });
-    let rendered = rendered.filter(|_| report.error_count() == 0);
+    let rendered = if report.error_count() == 0 {
+        rendered
+    } else {
+        None
+    };
     Rendering {
         problems: report.finish(),
         rendered,
@@ -454,18 +458,20 @@ fn list_extra_kinds(objects: &[Object]) -> Vec<ExtraKind> {
         .map(|object| object.kind)
         .filter(|kind| kind.is_extra)
         .collect();
-    let define = |kind: &schema::kinds::AllowedKind| {
-        Some(ExtraKind {
-            name: schema::other_kinds::name_definition(kind)
-                .trim_end_matches('.')
-                .parse()
-                .ok()?,
-            kind: kind.kind.to_owned(),
-            api_versions: vec![kind.api_version()],
-            cluster_scoped: !kind.is_namespaced,
+    kinds
+        .into_iter()
+        .filter_map(|kind| {
+            Some(ExtraKind {
+                name: schema::other_kinds::name_definition(kind)
+                    .trim_end_matches('.')
+                    .parse()
+                    .ok()?,
+                kind: kind.kind.to_owned(),
+                api_versions: vec![kind.api_version()],
+                cluster_scoped: !kind.is_namespaced,
+            })
         })
-    };
-    kinds.into_iter().filter_map(define).collect()
+        .collect()
 }
 
 /// Returns the user as which cluster-applier acts for the tenant. `marea up` acts as its own user.

@@ -52,10 +52,11 @@ pub fn check_qualified_name(text: &str) -> Option<&'static str> {
 
 /// Checks a key of a ConfigMap or Secret.
 pub fn check_data_key(text: &str) -> Option<&'static str> {
-    let inner = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     let is_valid = !text.is_empty()
         && text.len() <= 253
-        && text.chars().all(inner)
+        && text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
         && text != "."
         && !text.starts_with("..");
     (!is_valid).then_some(
@@ -87,8 +88,10 @@ pub fn check_search_domain(text: &str) -> Option<&'static str> {
 
 /// Checks the name of a sysctl.
 pub fn check_sysctl_name(text: &str) -> Option<&'static str> {
-    let part = |p: &str| is_dns_label(&p.replace('_', "-"));
-    let is_valid = text.len() <= 253 && text.split(['.', '/']).all(part);
+    let is_valid = text.len() <= 253
+        && text
+            .split(['.', '/'])
+            .all(|p| is_dns_label(&p.replace('_', "-")));
     (!is_valid).then_some("expected lower case letters, digits, `-` and `_`, separated by dots")
 }
 
@@ -103,14 +106,21 @@ pub fn check_port_name(text: &str) -> Option<&'static str> {
 }
 
 fn is_dns_label(text: &str) -> bool {
-    let inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-    !text.is_empty() && text.chars().all(inner) && !text.starts_with('-') && !text.ends_with('-')
+    !text.is_empty()
+        && text
+            .chars()
+            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
+        && !text.starts_with('-')
+        && !text.ends_with('-')
 }
 
 fn is_label_word(text: &str) -> bool {
     let edge = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
-    let inner = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-    edge(text.chars().next()) && edge(text.chars().last()) && text.chars().all(inner)
+    edge(text.chars().next())
+        && edge(text.chars().last())
+        && text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
 }
 
 #[cfg(test)]

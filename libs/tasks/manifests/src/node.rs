@@ -83,14 +83,15 @@ impl YamlNode {
             Value::Array(items) => {
                 Data::List(items.iter().map(|item| Self::from_json(item, at)).collect())
             }
-            Value::Object(map) => {
-                let entry = |(key, value): (&String, &Value)| MapEntry {
-                    key: key.clone(),
-                    at,
-                    value: Self::from_json(value, at),
-                };
-                Data::Map(map.iter().map(entry).collect())
-            }
+            Value::Object(map) => Data::Map(
+                map.iter()
+                    .map(|(key, value)| MapEntry {
+                        key: key.clone(),
+                        at,
+                        value: Self::from_json(value, at),
+                    })
+                    .collect(),
+            ),
         };
         Self { data, at }
     }

@@ -294,9 +294,10 @@ fn check_namespace(root: &Field<'_>, tenant: &Tenant, report: &mut Report) {
     if name.is_empty() {
         report.error(&field, "missing_field", "a Namespace needs metadata.name");
     } else if tenant.owns_namespace(name) {
-        let reason = match tenant.every_namespace {
-            true => "Marea creates missing namespaces itself",
-            false => "an administrator manages the tenant's namespaces",
+        let reason = if tenant.every_namespace {
+            "Marea creates missing namespaces itself"
+        } else {
+            "an administrator manages the tenant's namespaces"
         };
         report.warn(
             &field,

@@ -86,15 +86,12 @@ fn check_added_autoscaler(
     tenant: &Tenant,
     report: &mut Report,
 ) {
-    let max_replicas = object
-        .root()
-        .get_path(&["spec", "maxReplicas"])
-        .filter(|_| original.file.is_empty());
-    if let Some(field) = max_replicas.filter(|field| {
-        field
+    if original.file.is_empty()
+        && let Some(field) = object.root().get_path(&["spec", "maxReplicas"])
+        && field
             .int()
             .is_some_and(|n| n > i64::from(tenant.max_replicas))
-    }) {
+    {
         let message = format!(
             "autoscalers of this tenant are limited to {} pods",
             tenant.max_replicas

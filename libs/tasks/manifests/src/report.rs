@@ -79,18 +79,20 @@ impl Report {
 
     /// Adds a problem at a position in the current file.
     pub fn push(&mut self, at: Position, mut problem: Problem) {
-        let same = |p: &Problem| {
+        // Two checks may report the same mistake, but soon after each other, so comparing the last 20 is enough.
+        let is_repeated = self.problems.iter().rev().take(20).any(|p| {
             (p.line, p.column) == (at.line, at.column)
                 && p.field == problem.field
                 && p.code == problem.code
                 && p.file == self.file
                 && p.object == self.object
-        };
-        // Two checks may report the same mistake, but soon after each other, so comparing the last 20 is enough.
-        if self.problems.iter().rev().take(20).any(same) {
+        });
+        if is_repeated {
             return;
         }
-        self.error_count += usize::from(problem.is_error());
+        if problem.is_error() {
+            self.error_count += 1;
+        }
         if self.problems.len() >= MAX_LISTED_PROBLEMS {
             self.unlisted += 1;
             return;

@@ -37,14 +37,12 @@ pub fn check_rollouts(
         {
             report.error(&field, ROLLOUT_NOT_POSSIBLE, describe_obstacle(&obstacle));
         }
-        let original = object
-            .name()
-            .strip_suffix(COPY_SUFFIX)
-            .filter(|_| has_copies);
-        if original.is_some_and(|name| {
-            all.iter()
-                .any(|other| are_neighbours(value, other) && other["metadata"]["name"] == name)
-        }) {
+        if has_copies
+            && let Some(original) = object.name().strip_suffix(COPY_SUFFIX)
+            && all
+                .iter()
+                .any(|other| are_neighbours(value, other) && other["metadata"]["name"] == original)
+        {
             let message =
                 "rollouts and checks need this name for a temporary copy; choose another name";
             report.error(
@@ -54,20 +52,17 @@ pub fn check_rollouts(
             );
         }
         let is_canary = matches!(read_strategy(value), Some(RolloutStrategy::Canary { .. }));
-        for field in [CANARY_FOR, CANARY_REPLICAS]
-            .iter()
-            .filter_map(|key| object.annotation(key))
-            .filter(|_| !is_canary)
-        {
-            report.warn(
-                &field,
-                "annotation_unused",
-                format!("this has no effect without `{ROLLOUT}: canary`"),
-            );
+        for key in [CANARY_FOR, CANARY_REPLICAS] {
+            if !is_canary && let Some(field) = object.annotation(key) {
+                report.warn(
+                    &field,
+                    "annotation_unused",
+                    format!("this has no effect without `{ROLLOUT}: canary`"),
+                );
+            }
         }
-        if let Some(field) = object
-            .annotation(OVERLAP_FOR)
-            .filter(|_| read_strategy(value).is_none())
+        if let Some(field) = object.annotation(OVERLAP_FOR)
+            && read_strategy(value).is_none()
         {
             report.warn(
                 &field,

@@ -102,7 +102,10 @@ pub fn find_checked_workload<'a>(check: &Value, all: &[&'a Value]) -> Option<&'a
             choices.retain(|workload| is_preferred(workload));
         }
     }
-    choices.first().copied().filter(|_| choices.len() == 1)
+    match choices[..] {
+        [only] => Some(only),
+        _ => None,
+    }
 }
 
 /// Returns true if a manifest names another in its dependencies.

@@ -60,18 +60,16 @@ fn check_fields(field: &Field<'_>, type_schema: &'static TypeSchema, report: &mu
             Some(schema) => check_value(&child, schema, report),
         }
     }
-    // A misspelled field is reported already.
-    let may_be_missing = |key: &str| misspelled.contains(&key) || is_lenient(key, type_schema);
-    for key in type_schema
-        .required
-        .iter()
-        .filter(|key| is_missing(field, key, type_schema) && !may_be_missing(key))
-    {
-        report.error(
-            &field.absent(key),
-            "missing_field",
-            format!("`{key}` is required; add it"),
-        );
+    for key in &type_schema.required {
+        // A misspelled field is reported already.
+        let may_be_missing = misspelled.contains(&key.as_str()) || is_lenient(key, type_schema);
+        if is_missing(field, key, type_schema) && !may_be_missing {
+            report.error(
+                &field.absent(key),
+                "missing_field",
+                format!("`{key}` is required; add it"),
+            );
+        }
     }
     if let Some(union) = &type_schema.union {
         check_union(field, union, report);
@@ -80,11 +78,12 @@ fn check_fields(field: &Field<'_>, type_schema: &'static TypeSchema, report: &mu
 
 fn check_union(field: &Field<'_>, union: &'static Union, report: &mut Report) {
     // The API server treats empty text as absent, such as the name of a port next to its number.
-    let is_set = |child: &Field<'_>| child.text() != Some("");
-    let mut found = union
-        .fields
-        .iter()
-        .filter_map(|key| Some((key, field.get(key).filter(is_set)?)));
+    let mut found = union.fields.iter().filter_map(|key| {
+        Some((
+            key,
+            field.get(key).filter(|child| child.text() != Some(""))?,
+        ))
+    });
     match (found.next(), found.next()) {
         (Some((first, _)), Some((key, second))) => {
             let message = format!("`{key}` and `{first}` exclude each other; keep one");
@@ -198,13 +197,13 @@ fn check_range(field: &Field<'_>, schema: &ValueSchema, report: &mut Report) {
 
 /// Checks a field with a fixed set of values. The API server treats empty text as unset.
 fn check_allowed_values(field: &Field<'_>, schema: &ValueSchema, report: &mut Report) {
-    let unset = |t: &str| t.is_empty() && schema.items.is_none();
-    let Some(text) = field
-        .text()
-        .filter(|t| !unset(t) && !schema.values_allowed.is_empty())
-    else {
+    let Some(text) = field.text() else {
         return;
     };
+    let is_unset = text.is_empty() && schema.items.is_none();
+    if is_unset || schema.values_allowed.is_empty() {
+        return;
+    }
     let values = || schema.values_allowed.iter().filter_map(|v| v.as_str());
     if !values().any(|v| v == text) {
         let shown = report.quote(text);
@@ -303,12 +302,11 @@ fn item_identity(
     key: &'static str,
     items: &'static ValueSchema,
 ) -> Option<String> {
-    let default = || items.referenced_type()?.fields.get(key)?.default.clone();
     let own = item
         .get(key)
         .map(|f| f.node.to_json())
         .filter(|v| v.as_str() != Some(""));
-    match own.or_else(default)? {
+    match own.or_else(|| items.referenced_type()?.fields.get(key)?.default.clone())? {
         Value::String(text) => Some(text),
         other => Some(other.to_string()),
     }

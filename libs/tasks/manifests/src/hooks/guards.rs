@@ -85,12 +85,11 @@ pub fn find_guards<'v>(objects: &[Object], values: &'v [Value]) -> Vec<Guard<'v>
 
 fn find_workloads(reference: &Value, objects: &[Object], values: &[Value]) -> Vec<usize> {
     let is_neighbour = |value: &Value| value["metadata"]["namespace"] == reference["namespace"];
-    let is_named = |value: &&Value| {
+    let Some(service) = values.iter().find(|value| {
         value["kind"] == "Service"
             && value["metadata"]["name"] == reference["name"]
             && is_neighbour(value)
-    };
-    let Some(service) = values.iter().find(is_named) else {
+    }) else {
         return vec![];
     };
 

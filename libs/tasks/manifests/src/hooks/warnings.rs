@@ -147,14 +147,14 @@ fn describe_unused_option(
         .filter(|(own, _)| *own == key)
         .map(|(_, option)| option);
     let keeping = keeping.collect::<Vec<_>>();
-    let has_effect = |option: &str| {
-        keeping
+    let unused = split_list(text).find(|&option| {
+        let has_effect = keeping
             .iter()
             .chain([&SERVER_SIDE_APPLY])
-            .any(|known| known.eq_ignore_ascii_case(option))
-    };
-    let runs_job = |option: &str| is_recreated_job(object) && RECREATE_OPTIONS.contains(&option);
-    let unused = split_list(text).find(|option| !has_effect(option) && !runs_job(option))?;
+            .any(|known| known.eq_ignore_ascii_case(option));
+        let runs_job = is_recreated_job(object) && RECREATE_OPTIONS.contains(&option);
+        !has_effect && !runs_job
+    })?;
     Some(format!(
         "{} has no effect in Marea, which follows only `{}`",
         report.quote(unused),

@@ -76,17 +76,19 @@ pub fn parse_needs(text: &str) -> Option<BTreeSet<TaskServer>> {
 ///
 /// The kind of an object in another namespace begins with that namespace and `/`.
 pub fn parse_dependencies(text: &str) -> Option<Vec<(&str, &str)>> {
-    let is_valid = |(kind, name): &(&str, &str)| {
-        let is_kind =
-            |kind: &str| kind.starts_with(|c: char| c.is_ascii_uppercase()) && !kind.contains('/');
-        !name.is_empty()
-            && kind
-                .split_once('/')
-                .map_or(!kind.is_empty(), |(_, kind)| is_kind(kind))
+    text.split(',').map(parse_dependency).collect()
+}
+
+/// Splits one entry of a list of dependencies into its kind and name.
+fn parse_dependency(object: &str) -> Option<(&str, &str)> {
+    let (kind, name) = object.trim().rsplit_once('/')?;
+    let is_kind = match kind.split_once('/') {
+        Some((_, kind)) => {
+            kind.starts_with(|c: char| c.is_ascii_uppercase()) && !kind.contains('/')
+        }
+        None => !kind.is_empty(),
     };
-    text.split(',')
-        .map(|object| object.trim().rsplit_once('/').filter(is_valid))
-        .collect()
+    (is_kind && !name.is_empty()).then_some((kind, name))
 }
 
 /// Returns the namespaces and the kind under which a dependency is searched, for an object in the `own` namespace. The

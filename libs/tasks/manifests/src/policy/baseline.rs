@@ -192,12 +192,11 @@ fn check_security_contexts(pod: &Pod<'_>, report: &mut Report) {
 }
 
 fn check_linux_settings(pod: &Pod<'_>, report: &mut Report) {
-    let is_default = |f: &Field<'_>| matches!(f.text(), Some("Default" | ""));
-    for field in pod
-        .fields_in_contexts(&["procMount"])
-        .filter(|f| !is_default(f) && !pod.has_user_namespace())
-    {
-        forbid_baseline(&field, "expected Default", report);
+    for field in pod.fields_in_contexts(&["procMount"]) {
+        let is_default = matches!(field.text(), Some("Default" | ""));
+        if !is_default && !pod.has_user_namespace() {
+            forbid_baseline(&field, "expected Default", report);
+        }
     }
     let sysctls = pod
         .spec

@@ -90,10 +90,13 @@ impl CapabilityCheck<'_> {
     }
 
     fn check_host(&mut self, field: &Field<'_>, host: &str) {
-        let within = |domain: &str| {
-            host == domain || host.strip_suffix(domain).is_some_and(|h| h.ends_with('.'))
-        };
-        if self.tenant.domains.iter().any(|d| within(d)) {
+        let is_own = self.tenant.domains.iter().any(|domain| {
+            host == domain.as_str()
+                || host
+                    .strip_suffix(domain.as_str())
+                    .is_some_and(|h| h.ends_with('.'))
+        });
+        if is_own {
             return;
         }
         let own = match self.tenant.domains.join(", ") {

@@ -69,8 +69,8 @@ fn check_image(container: &Field<'_>, report: &mut Report) {
 fn check_environment(container: &Field<'_>, report: &mut Report) {
     for variable in container.list("env") {
         check_child_syntax(&variable, "name", names::check_env_var, report);
-        let value = variable.text_of("value").is_some_and(|v| !v.is_empty());
-        if let Some(from) = variable.get("valueFrom").filter(|_| value) {
+        let has_value = variable.text_of("value").is_some_and(|v| !v.is_empty());
+        if has_value && let Some(from) = variable.get("valueFrom") {
             report.error(
                 &from,
                 "one_only",

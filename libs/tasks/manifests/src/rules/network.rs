@@ -109,7 +109,9 @@ fn check_addresses(spec: &Field<'_>, kind: &str, headless: bool, report: &mut Re
     let policy = spec
         .get("externalTrafficPolicy")
         .filter(|f| f.text() != Some("") && matches!(kind, "ClusterIP" | "ExternalName"));
-    if let Some(field) = policy.filter(|_| spec.list("externalIPs").is_empty()) {
+    if let Some(field) = policy
+        && spec.list("externalIPs").is_empty()
+    {
         report.error(
             &field,
             "one_only",

@@ -85,11 +85,11 @@ fn check_settings(spec: &Field<'_>, report: &mut Report) {
         }
     }
     let user = spec.get("hostUsers").filter(|f| f.bool() == Some(false));
-    if let Some(field) = user.filter(|_| {
-        ["hostNetwork", "hostPID", "hostIPC"]
+    if let Some(field) = user
+        && ["hostNetwork", "hostPID", "hostIPC"]
             .iter()
             .any(|k| spec.bool_of(k) == Some(true))
-    }) {
+    {
         report.error(
             &field,
             "one_only",
@@ -116,7 +116,7 @@ fn check_settings(spec: &Field<'_>, report: &mut Report) {
             report,
         );
         let is_soft = constraint.text_of("whenUnsatisfiable") == Some("ScheduleAnyway");
-        if let Some(domains) = constraint.get("minDomains").filter(|_| is_soft) {
+        if is_soft && let Some(domains) = constraint.get("minDomains") {
             report.error(
                 &domains,
                 "one_only",
@@ -241,8 +241,9 @@ fn check_tolerations(spec: &Field<'_>, report: &mut Report) {
                 "operator Exists does not accept a value; remove it",
             );
         }
-        let seconds = toleration.get("tolerationSeconds");
-        if let Some(field) = seconds.filter(|_| toleration.text_of("effect") != Some("NoExecute")) {
+        if let Some(field) = toleration.get("tolerationSeconds")
+            && toleration.text_of("effect") != Some("NoExecute")
+        {
             report.error(
                 &field,
                 "toleration",

@@ -126,7 +126,9 @@ fn warn_unused_value(target: &Field<'_>, report: &mut Report) {
         Some("AverageValue") => ("averageValue", "value"),
         _ => return,
     };
-    if let Some(field) = target.get(other).filter(|_| target.get(used).is_none()) {
+    if let Some(field) = target.get(other)
+        && target.get(used).is_none()
+    {
         let message =
             format!("a target of this type needs `{used}`; rename the field or change the type");
         report.warn(&field, "ignored", message);

@@ -84,7 +84,7 @@ fn find_mismatch(selector: &Field<'_>, template: &Field<'_>) -> Option<String> {
             ));
         }
     }
-    let fits = |expression: &Field<'_>| {
+    let all = selector.list("matchExpressions").iter().all(|expression| {
         let found = expression.text_of("key").and_then(value);
         let listed = expression.list("values").iter().any(|v| v.text() == found);
         match expression.text_of("operator") {
@@ -94,8 +94,7 @@ fn find_mismatch(selector: &Field<'_>, template: &Field<'_>) -> Option<String> {
             Some("DoesNotExist") => found.is_none(),
             _ => true,
         }
-    };
-    let all = selector.list("matchExpressions").iter().all(fits);
+    });
     (!all).then(|| {
         "matchExpressions do not match the template's labels; change one of them".to_owned()
     })

@@ -20,7 +20,11 @@ fn explain_offset(name: &str) -> Option<String> {
         .split_at_checked(1)
         .filter(|(sign, _)| matches!(*sign, "+" | "-"))?;
     let (hours, minutes) = hours.split_once(':').unwrap_or((hours, "00"));
-    let hours = hours.parse::<u8>().ok().filter(|_| minutes == "00");
+    let hours = if minutes == "00" {
+        hours.parse::<u8>().ok()
+    } else {
+        None
+    };
     let reversed_sign = if sign == "+" { '-' } else { '+' };
     let fixed_offset = hours
         .map(|hours| format!("Etc/GMT{reversed_sign}{hours}"))

@@ -72,11 +72,11 @@ pub fn check_deployment(root: &Field<'_>, report: &mut Report) {
 /// Checks that a field is a non-negative number or a percentage. Only `maxSurge` accepts more than 100 %.
 pub fn check_percentage(parent: &Field<'_>, key: &'static str, report: &mut Report) {
     let Some(field) = parent.get(key) else { return };
-    let percent = |t: &str| {
+    let is_valid_text = field.text().is_none_or(|t| {
         t.strip_suffix('%')
             .is_some_and(|d| !d.is_empty() && d.bytes().all(|b| b.is_ascii_digit()))
-    };
-    if field.int().is_some_and(|n| n < 0) || field.text().is_some_and(|t| !percent(t)) {
+    });
+    if field.int().is_some_and(|n| n < 0) || !is_valid_text {
         report.error(
             &field,
             "out_of_range",
@@ -136,8 +136,10 @@ pub fn check_job(object: &Object, report: &mut Report) {
 /// Reports labels that Kubernetes gives to the pods of a Job, if they belong to another Job. Such labels remain in a
 /// manifest that was made from the output of `kubectl get job -o yaml`.
 fn check_generated_labels(spec: &Field<'_>, name: &str, report: &mut Report) {
-    let labels = spec.get_path(&["template", "metadata", "labels"]);
-    let Some(labels) = labels.filter(|_| spec.bool_of("manualSelector") != Some(true)) else {
+    if spec.bool_of("manualSelector") == Some(true) {
+        return;
+    }
+    let Some(labels) = spec.get_path(&["template", "metadata", "labels"]) else {
         return;
     };
     for (key, field) in labels.entries() {
@@ -185,7 +187,7 @@ pub fn check_cron_job(object: &Object, report: &mut Report) {
 fn check_job_spec(spec: &Field<'_>, name: &str, report: &mut Report) {
     check_template(spec, &["OnFailure", "Never"], &[], report);
     let manual = spec.bool_of("manualSelector") == Some(true);
-    if let Some(selector) = spec.get("selector").filter(|_| !manual) {
+    if !manual && let Some(selector) = spec.get("selector") {
         report.error(
             &selector,
             "selector",
@@ -208,9 +210,8 @@ fn check_job_spec(spec: &Field<'_>, name: &str, report: &mut Report) {
         }
     }
     for key in ["backoffLimitPerIndex", "successPolicy"] {
-        if let Some(field) = spec
-            .get(key)
-            .filter(|_| spec.text_of("completionMode") != Some("Indexed"))
+        if let Some(field) = spec.get(key)
+            && spec.text_of("completionMode") != Some("Indexed")
         {
             report.error(
                 &field,
@@ -349,10 +350,9 @@ fn check_template(spec: &Field<'_>, restart: &[&str], claims: &[&str], report: &
             message,
         );
     }
-    let deadline = pod
-        .get("activeDeadlineSeconds")
-        .filter(|_| restart == ["Always"]);
-    if let Some(field) = deadline {
+    if restart == ["Always"]
+        && let Some(field) = pod.get("activeDeadlineSeconds")
+    {
         report.error(
             &field,
             "restart_policy",

@@ -142,14 +142,16 @@ fn warn_node_labels(spec: &Field<'_>, report: &mut Report) {
         warn_node_label(&field, key, report);
     }
     let affinity = spec.get_path(&["affinity", "nodeAffinity"]);
-    let list = |key: &str| affinity.as_ref().map(|a| a.list(key)).unwrap_or_default();
     let required = affinity
         .as_ref()
         .and_then(|a| a.get("requiredDuringSchedulingIgnoredDuringExecution"));
     let required = required
         .map(|r| r.list("nodeSelectorTerms"))
         .unwrap_or_default();
-    let preferred = list("preferredDuringSchedulingIgnoredDuringExecution");
+    let preferred = affinity
+        .as_ref()
+        .map(|a| a.list("preferredDuringSchedulingIgnoredDuringExecution"))
+        .unwrap_or_default();
     let terms = required
         .into_iter()
         .chain(preferred.iter().filter_map(|p| p.get("preference")));

@@ -95,7 +95,11 @@ impl<'b> DocumentBuilder<'b> {
 
     /// Ends a document. Returns the value, unless the document is empty or has an error.
     pub fn end_document(&mut self) -> Option<YamlNode> {
-        let root = self.root.take().filter(|_| !self.has_errors);
+        let root = if self.has_errors {
+            None
+        } else {
+            self.root.take()
+        };
         self.discard_document();
         root
     }

@@ -38,11 +38,11 @@ pub fn find_image_fault(image: &str) -> Option<&'static str> {
 /// Returns true for letters and digits that are separated by `.`, `_`, `__` or dashes.
 fn is_path_component(component: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric();
-    let is_separator =
-        |text: &str| matches!(text, "." | "_" | "__") || text.bytes().all(|byte| byte == b'-');
     component.starts_with(is_plain)
         && component.ends_with(is_plain)
-        && component.split(is_plain).all(is_separator)
+        && component
+            .split(is_plain)
+            .all(|text| matches!(text, "." | "_" | "__") || text.bytes().all(|byte| byte == b'-'))
 }
 
 fn find_tag(image: &str) -> Option<&str> {

@@ -122,15 +122,11 @@ pub fn create_outcome_bodies(outcome: &Outcome) -> Vec<FactBody> {
 
 /// Removes the `message` of each object if the objects are too large for a fact.
 pub fn limit_objects(mut objects: Vec<ObjectStatus>) -> Vec<ObjectStatus> {
-    let texts = |o: &ObjectStatus| {
-        o.object.name.len() + o.object.namespace.len() + o.reason.len() + o.message.len()
-    };
-    if objects
+    let text_bytes: usize = objects
         .iter()
-        .map(|object| EMPTY_OBJECT_BYTES + texts(object))
-        .sum::<usize>()
-        > MAX_OBJECT_BYTES
-    {
+        .map(|o| o.object.name.len() + o.object.namespace.len() + o.reason.len() + o.message.len())
+        .sum();
+    if objects.len() * EMPTY_OBJECT_BYTES + text_bytes > MAX_OBJECT_BYTES {
         objects.iter_mut().for_each(|object| object.message.clear());
     }
     objects
@@ -174,9 +170,10 @@ async fn read_command_facts(
     existing: ExistingRecords,
 ) -> Result<Vec<Fact>, Error> {
     let read_outcome = async {
-        match existing.outcome {
-            true => records.read_outcome(key, revision).await,
-            false => Ok(None),
+        if existing.outcome {
+            records.read_outcome(key, revision).await
+        } else {
+            Ok(None)
         }
     };
     let (command, acceptance, outcome) = tokio::try_join!(

@@ -239,10 +239,11 @@ impl<'a> History<'a> {
 
     /// Returns true if an accepted revision below `revision` asked for servers for tasks.
     pub async fn needed_servers_below(&self, revision: Revision) -> Result<bool, Error> {
-        let needs_servers = |rendered: Rendered| !rendered.needs.is_empty();
-        self.reduce_rendered(self.accepted_below(revision), needs_servers)
-            .try_any(future::ready)
-            .await
+        self.reduce_rendered(self.accepted_below(revision), |rendered| {
+            !rendered.needs.is_empty()
+        })
+        .try_any(future::ready)
+        .await
     }
 
     /// Returns the generation of the credentials that `revision` uses: the newest accepted revision up to this one that
@@ -349,13 +350,12 @@ impl<'a> History<'a> {
         &self,
         revision: Revision,
     ) -> Result<Option<SupersedingCommand>, Error> {
-        // Neither deletions nor revisions that are not validated yet have a report. The loop reads their commands to
-        // tell them apart.
-        let may_supersede = |existing: &ExistingRecords| {
-            existing.command && (existing.rendered || !existing.report)
-        };
-        let above = self.existing.range(revision + 1..).rev();
-        for (&revision, existing) in above.filter(|(_, existing)| may_supersede(existing)) {
+        for (&revision, existing) in self.existing.range(revision + 1..).rev() {
+            // Neither deletions nor revisions that are not validated yet have a report. Their commands tell them apart.
+            let may_supersede = existing.command && (existing.rendered || !existing.report);
+            if !may_supersede {
+                continue;
+            }
             if existing.rendered {
                 return Ok(Some(SupersedingCommand {
                     revision,

@@ -153,13 +153,13 @@ fn list_lasting(rendered: &Rendered, unpruned: &[ObjectRef]) -> Vec<String> {
         .map(|server| format!("server {server}"))
         .collect();
     for manifest in rendered.objects.iter().map(|object| &object.manifest) {
-        let text = |pointer| {
-            manifest
-                .pointer(pointer)
-                .and_then(Value::as_str)
-                .unwrap_or_default()
-        };
-        let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"].map(text);
+        let [kind, namespace, name] =
+            ["/kind", "/metadata/namespace", "/metadata/name"].map(|pointer| {
+                manifest
+                    .pointer(pointer)
+                    .and_then(Value::as_str)
+                    .unwrap_or_default()
+            });
         lasting.push(format!("namespace {namespace}"));
         if unpruned.iter().any(|object| {
             [&object.kind, &object.namespace, &object.name] == [kind, namespace, name]

@@ -149,7 +149,8 @@ impl History<'_> {
             outcome.is_some_and(|outcome| outcome.ending == Ending::Applied)
         };
         let gives_up = is_repeat && !is_healthy(self.outcome(latest.revision).await?);
-        let unwanted = self.rendered(latest.revision).await?.filter(|_| !gives_up);
+        let current = self.rendered(latest.revision).await?;
+        let unwanted = if gives_up { None } else { current };
         let mut outcomes = RecordReader::for_outcomes(self);
         for revision in self.accepted_below(latest.revision) {
             if is_healthy(outcomes.read(revision).await?)

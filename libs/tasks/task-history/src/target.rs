@@ -2,7 +2,7 @@
 
 use blobs::Error;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use task_model::{Action, Command, Options, Outcome, Problem, Rendered, Revision, record::Ending};
+use task_model::{Action, Command, Options, Outcome, Rendered, Revision, record::Ending};
 use task_records::ExistingRecords;
 
 use crate::{
@@ -161,11 +161,15 @@ fn names_target(command: &Command) -> bool {
 /// Returns true if the revision ended before the first write. Notes of cluster-applier show that the revision needed
 /// further steps or a revert, so it may have written.
 fn wrote_nothing(outcome: &Outcome, existing: ExistingRecords) -> bool {
-    let refused = |problem: &Problem| CODES_BEFORE_FIRST_WRITE.contains(&problem.code.as_str());
     match outcome.ending {
         Ending::Rejected => true,
         Ending::Failed => {
-            !existing.notes && !outcome.problems.is_empty() && outcome.problems.iter().all(refused)
+            !existing.notes
+                && !outcome.problems.is_empty()
+                && outcome
+                    .problems
+                    .iter()
+                    .all(|problem| CODES_BEFORE_FIRST_WRITE.contains(&problem.code.as_str()))
         }
         _ => false,
     }

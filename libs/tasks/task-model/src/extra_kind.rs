@@ -55,18 +55,21 @@ impl FromStr for ResourceName {
     type Err = InvalidResourceName;
 
     fn from_str(text: &str) -> Result<Self, InvalidResourceName> {
-        let is_inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-        let is_label = |part: &str| {
-            !part.is_empty()
-                && part.chars().all(is_inner)
-                && !part.starts_with('-')
-                && !part.ends_with('-')
-        };
-        match text.len() <= MAX_NAME_BYTES && text.split('.').all(is_label) {
-            true => Ok(Self(text.to_owned())),
-            false => Err(InvalidResourceName(text.chars().take(64).collect())),
+        if text.len() <= MAX_NAME_BYTES && text.split('.').all(is_dns_label) {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(InvalidResourceName(text.chars().take(64).collect()))
         }
     }
+}
+
+fn is_dns_label(part: &str) -> bool {
+    !part.is_empty()
+        && part
+            .chars()
+            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
+        && !part.starts_with('-')
+        && !part.ends_with('-')
 }
 
 impl TryFrom<String> for ResourceName {

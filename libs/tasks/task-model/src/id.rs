@@ -64,15 +64,14 @@ impl FromStr for TaskId {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
-        let invalid = || InvalidId {
-            kind: "task id",
-            value: text.chars().take(64).collect(),
-            expected: "expected a UUID",
-        };
         // Accept only the hyphenated form, so that a task has one spelling in paths and logs.
         match Uuid::try_parse(text) {
             Ok(id) if text.len() == 36 => Ok(Self(id)),
-            _ => Err(invalid()),
+            _ => Err(InvalidId {
+                kind: "task id",
+                value: text.chars().take(64).collect(),
+                expected: "expected a UUID",
+            }),
         }
     }
 }
@@ -170,11 +169,12 @@ define_label!(
 
 /// Returns true for an RFC 1035 label of at most `max` bytes.
 fn is_label(text: &str, max: usize) -> bool {
-    let inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     text.len() <= max
         && text.starts_with(|c: char| c.is_ascii_lowercase())
         && !text.ends_with('-')
-        && text.chars().all(inner)
+        && text
+            .chars()
+            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
 }
 
 impl TaskName {

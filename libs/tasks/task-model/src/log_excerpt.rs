@@ -58,16 +58,12 @@ impl LogExcerpt {
         for line in newest_first.take(MAX_LINES) {
             if line.len() >= room {
                 // The line that names the error is often the last one, and long.
-                let start = || {
-                    line.char_indices()
-                        .map(|(at, _)| at)
-                        .find(|at| line.len() - at < room)
-                };
-                lines.extend(
-                    start()
-                        .filter(|_| lines.is_empty())
-                        .map(|at| line[at..].to_owned()),
-                );
+                if lines.is_empty()
+                    && let Some((start, _)) =
+                        line.char_indices().find(|(at, _)| line.len() - at < room)
+                {
+                    lines.push(line[start..].to_owned());
+                }
                 break;
             }
             room -= line.len() + 1;
@@ -106,33 +102,28 @@ impl LogExcerpts {
     /// Returns the excerpts that explain a status: those of a failed revision, or of objects that are still unhealthy
     /// for the same reason.
     pub fn select(self, status: &TaskStatus) -> Vec<LogExcerpt> {
-        let has_failed = |excerpt: &LogExcerpt| {
-            let problems = status
-                .revisions
-                .first()
-                .map_or(&[][..], |revision| &revision.problems);
-            status.state == State::Failed
-                && problems
-                    .iter()
-                    .any(|p| p.is_error() && p.object == excerpt.object.to_string())
-        };
-        let is_unhealthy = |excerpt: &LogExcerpt| {
-            // The reason of a Job changes with each attempt, and its message names the last one that has failed.
-            let same = |now: &ObjectStatus| {
-                now.object == excerpt.object
-                    && (now.reason == excerpt.reason || now.object.kind == "Job")
-            };
-            status
-                .objects
-                .iter()
-                .any(|now| now.health != Health::Healthy && same(now))
-        };
+        let problems = status
+            .revisions
+            .first()
+            .map_or(&[][..], |revision| &revision.problems);
         let mut excerpts = if self.revision == status.desired_revision {
             self.excerpts
         } else {
             vec![]
         };
-        excerpts.retain(|excerpt| has_failed(excerpt) || is_unhealthy(excerpt));
+        excerpts.retain(|excerpt| {
+            let has_failed = status.state == State::Failed
+                && problems
+                    .iter()
+                    .any(|p| p.is_error() && p.object == excerpt.object.to_string());
+            // The reason of a Job changes with each attempt, and its message names the last one that has failed.
+            let is_unhealthy = status.objects.iter().any(|now| {
+                now.health != Health::Healthy
+                    && now.object == excerpt.object
+                    && (now.reason == excerpt.reason || now.object.kind == "Job")
+            });
+            has_failed || is_unhealthy
+        });
         excerpts
     }
 }
@@ -140,15 +131,14 @@ impl LogExcerpts {
 impl TaskStatus {
     /// Returns false if no excerpt can explain this status, so that the stored ones need not be read.
     pub fn may_have_logs(&self) -> bool {
-        // Objects without a reason are on their way, and so is a Job that has only run.
-        let has_cause = |object: &ObjectStatus| {
-            let is_plain =
-                matches!(object.reason.as_str(), "" | "Waiting") || !object.message.contains(": ");
-            object.health != Health::Healthy && !is_plain
-        };
         match self.state {
             State::Failed => true,
-            State::ApplyingInCluster | State::Done => self.objects.iter().any(has_cause),
+            State::ApplyingInCluster | State::Done => self.objects.iter().any(|object| {
+                // Objects without a reason are on their way, and so is a Job that has only run.
+                let is_plain = matches!(object.reason.as_str(), "" | "Waiting")
+                    || !object.message.contains(": ");
+                object.health != Health::Healthy && !is_plain
+            }),
             _ => false,
         }
     }

@@ -51,11 +51,10 @@ impl FromStr for TaskServer {
     type Err = UnknownTaskServer;
 
     fn from_str(text: &str) -> Result<Self, UnknownTaskServer> {
-        let unknown = || UnknownTaskServer(text.chars().take(64).collect());
         Self::ALL
             .into_iter()
             .find(|need| need.as_str() == text)
-            .ok_or_else(unknown)
+            .ok_or_else(|| UnknownTaskServer(text.chars().take(64).collect()))
     }
 }
 

@@ -242,19 +242,16 @@ impl Command {
             delete_at,
             ..
         } = self.options;
-        let context = || {
-            Box::new(CommandContext {
-                provenance: self.options.provenance.clone(),
-                delete_at,
-            })
-        };
         let submitted = |command, files, to| FactBody::Submitted {
             command,
             files,
             to,
             actor: actor(),
             take_over,
-            context: context(),
+            context: Box::new(CommandContext {
+                provenance: self.options.provenance.clone(),
+                delete_at,
+            }),
         };
         let body = match &self.action {
             Action::Apply { sources } => submitted(

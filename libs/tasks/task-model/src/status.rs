@@ -159,13 +159,18 @@ impl RevisionStatus {
     /// stored facts that do not name the revision.
     pub fn describe_revert(&self) -> Option<String> {
         let to = self.to?;
-        Some(match self.rotate_credentials {
-            true => format!("revision {to} with new credentials"),
-            false if self.provenance.repair => format!("repair of revision {to}"),
-            false if self.provenance.resume => format!("revision {to} once more"),
-            false if self.restart => format!("revision {to} with new pods"),
-            false if self.rerun => format!("revision {to} with another run of a Job"),
-            false => format!("revert to revision {to}"),
+        Some(if self.rotate_credentials {
+            format!("revision {to} with new credentials")
+        } else if self.provenance.repair {
+            format!("repair of revision {to}")
+        } else if self.provenance.resume {
+            format!("revision {to} once more")
+        } else if self.restart {
+            format!("revision {to} with new pods")
+        } else if self.rerun {
+            format!("revision {to} with another run of a Job")
+        } else {
+            format!("revert to revision {to}")
         })
     }
 
@@ -339,9 +344,10 @@ impl TaskStatus {
 
     /// Returns for example `reverted to revision 1` if the desired revision has failed and was reverted automatically.
     pub fn describe_automatic_revert(&self) -> Option<String> {
-        let is_reverted = self.revisions.first()?.is_reverted();
+        if !self.revisions.first()?.is_reverted() {
+            return None;
+        }
         self.live_revision
-            .filter(|_| is_reverted)
             .map(|live| format!("reverted to revision {live}"))
     }
 

@@ -23,8 +23,11 @@ fn token_key(id: &str) -> Option<String> {
 }
 
 pub(crate) fn key_of_token(prefix: &str, id: &str) -> Option<String> {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    let valid = !id.is_empty() && id.len() <= MAX_TOKEN_ID_BYTES && id.chars().all(is_allowed);
+    let valid = !id.is_empty()
+        && id.len() <= MAX_TOKEN_ID_BYTES
+        && id
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_');
     valid.then(|| format!("{prefix}{id}"))
 }
 

@@ -78,10 +78,13 @@ impl Records {
             .await?;
         let has_more = listed.len() > limit;
         listed.truncate(limit);
-        let next = listed
-            .last()
-            .filter(|_| has_more)
-            .map(|last| last.key[AUDIT_LOG.len()..].to_owned());
+        let next = if has_more {
+            listed
+                .last()
+                .map(|last| last.key[AUDIT_LOG.len()..].to_owned())
+        } else {
+            None
+        };
         let reads = listed
             .into_iter()
             .map(|blob| async move { skip_invalid(self.blobs.read_json(&blob.key).await) });

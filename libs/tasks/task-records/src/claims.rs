@@ -151,11 +151,13 @@ impl Records {
                 None => has_passed_end = true,
             }
             let page_size = MAX_KEYS_PER_LIST as u32;
-            skipped = match has_passed_end {
-                false => page_size.max(2 * skipped),
-                true if skipped > page_size => skipped / 2,
+            skipped = if !has_passed_end {
+                page_size.max(2 * skipped)
+            } else if skipped > page_size {
+                skipped / 2
+            } else {
                 // The next list contains all remaining claims.
-                true => 0,
+                0
             };
         }
     }
@@ -315,13 +317,6 @@ impl Records {
             .wrapping_keys
             .wrap_text(&claim, request_hash)
             .unwrap_or_else(|| request_hash.to_owned());
-        let is_same = |stored: &str| {
-            self.wrapping_keys
-                .unwrap_text(&claim, stored)
-                .as_deref()
-                .unwrap_or(stored)
-                == request_hash
-        };
         let request = IdempotencyRecord {
             request_hash: wrapped,
             task: id,
@@ -342,10 +337,12 @@ impl Records {
             }
             match stored {
                 Some(stored) if stored == request => return Ok(IdempotencyClaim::New),
-                Some(stored) if !is_same(&stored.request_hash) => {
-                    return Ok(IdempotencyClaim::OtherRequest);
-                }
                 Some(stored) => {
+                    let unwrapped = self.wrapping_keys.unwrap_text(&claim, &stored.request_hash);
+                    if unwrapped.as_deref().unwrap_or(stored.request_hash.as_str()) != request_hash
+                    {
+                        return Ok(IdempotencyClaim::OtherRequest);
+                    }
                     return Ok(IdempotencyClaim::Same {
                         id: stored.task,
                         revision: stored.revision,

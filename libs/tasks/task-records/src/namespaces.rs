@@ -113,17 +113,12 @@ impl Records {
     /// Reads the claims of all tenants.
     pub async fn list_claimed_namespaces(&self, tenant: &TenantName) -> Result<Vec<String>, Error> {
         let claims = self.blobs.list(keys::NAMESPACES, None, usize::MAX).await?;
-        let parse_namespace = |key: &str| {
-            Some(
-                key.strip_prefix(keys::NAMESPACES)?
-                    .split_once('/')?
-                    .0
-                    .to_owned(),
-            )
-        };
         let mut namespaces: Vec<String> = claims
             .iter()
-            .filter_map(|claim| parse_namespace(&claim.key))
+            .filter_map(|claim| {
+                let (namespace, _) = claim.key.strip_prefix(keys::NAMESPACES)?.split_once('/')?;
+                Some(namespace.to_owned())
+            })
             .collect();
         namespaces.dedup();
         let reads = namespaces.into_iter().map(|namespace| async move {

@@ -59,8 +59,12 @@ impl Records {
         let mut sealed = 0;
         for revision in self.list_existing_records(&task).await?.into_keys() {
             let name = keys::record_key(&task, revision, keys::COMMAND);
-            let redact = |command| redact_command(command, redact_source);
-            if self.seal_in_place(&task, &name, redact).await? {
+            if self
+                .seal_in_place(&task, &name, |command| {
+                    redact_command(command, redact_source)
+                })
+                .await?
+            {
                 sealed += 1;
             }
 

@@ -154,13 +154,12 @@ impl CachedStatuses {
     }
 
     fn compute_status(&self, key: &TaskKey, first: Revision) -> Result<Option<TaskStatus>, Error> {
-        let on_damage = || {
-            self.database
-                .note_unreadable_record("the state of a task, which lists omit".to_owned())
-        };
-        Ok(self
-            .database
-            .read(|db| table::read_status(db, key, first, on_damage))?)
+        Ok(self.database.read(|db| {
+            table::read_status(db, key, first, || {
+                self.database
+                    .note_unreadable_record("the state of a task, which lists omit".to_owned())
+            })
+        })?)
     }
 
     fn read_json(&self, key: &TaskKey) -> Result<Option<StatusJson>, Error> {
@@ -229,13 +228,11 @@ impl StateStore for EmbeddedStateStore {
         tenant: &TenantName,
         name: &TaskName,
     ) -> Result<Option<TaskId>, Error> {
-        let read = || {
-            Ok(self
-                .shared
-                .database
-                .read(|db| table::find_by_name(db, tenant, name))?)
-        };
-        measure("by_name", async { read() }).await
+        measure("by_name", async {
+            let database = &self.shared.database;
+            Ok(database.read(|db| table::find_by_name(db, tenant, name))?)
+        })
+        .await
     }
 
     async fn find_by_suffix(
@@ -246,13 +243,12 @@ impl StateStore for EmbeddedStateStore {
         if !id_suffix::is_suffix(suffix) {
             return Ok(vec![]);
         }
-        let read = || {
-            Ok(self
-                .shared
-                .database
+        measure("by_suffix", async {
+            let database = &self.shared.database;
+            Ok(database
                 .read(|db| table::find_by_suffix(db, tenant, &id_suffix::reverse(suffix)))?)
-        };
-        measure("by_suffix", async { read() }).await
+        })
+        .await
     }
 
     async fn list_tasks(
@@ -294,10 +290,13 @@ impl StateStore for EmbeddedStateStore {
     async fn remove_revisions(&self, key: &TaskKey, revisions: &[Revision]) -> Result<(), Error> {
         let key = key.clone();
         let revisions = revisions.to_vec();
-        let remove = move |tx: &rusqlite::Transaction<'_>| {
-            table::delete_revisions(tx, &key, &revisions).map(|()| ((), vec![key]))
-        };
-        measure("forget", self.write_and_invalidate(remove)).await
+        measure(
+            "forget",
+            self.write_and_invalidate(move |tx| {
+                table::delete_revisions(tx, &key, &revisions).map(|()| ((), vec![key]))
+            }),
+        )
+        .await
     }
 
     async fn acquire_lease(

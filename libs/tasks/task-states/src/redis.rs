@@ -77,16 +77,15 @@ impl RedisStateStore {
         work: impl Future<Output = Result<T, Error>> + Send + 'a,
     ) -> BoxFuture<'a, Result<T, Error>> {
         Box::pin(async move {
-            let late = |_| {
-                Error(format!(
-                    "no answer within {} s",
-                    OPERATION_TIMEOUT.as_secs()
-                ))
-            };
             let within = async {
                 tokio::time::timeout(OPERATION_TIMEOUT, work)
                     .await
-                    .map_err(late)?
+                    .map_err(|_| {
+                        Error(format!(
+                            "no answer within {} s",
+                            OPERATION_TIMEOUT.as_secs()
+                        ))
+                    })?
             };
             let result = measure(operation, within).await;
             self.log_outage(operation, result.as_ref().err());
@@ -325,13 +324,13 @@ impl TaskIndex for TenantIndex<'_> {
     }
 
     async fn read_statuses(&self, ids: &[TaskId]) -> Result<Vec<Option<Arc<TaskStatus>>>, Error> {
-        let read = |id: &TaskId| {
+        try_join_all(ids.iter().map(|id: &TaskId| {
             let key = TaskKey {
                 tenant: self.tenant.clone(),
                 id: *id,
             };
             async move { task::read_status(self.client, &key).await }
-        };
-        try_join_all(ids.iter().map(read)).await
+        }))
+        .await
     }
 }

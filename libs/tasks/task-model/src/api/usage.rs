@@ -107,12 +107,12 @@ impl UsageRow {
 
     /// Returns the row's value in a column for people, who know a token by its name.
     pub fn format_label(&self, column: UsageColumn) -> String {
-        format_sender(
-            &self.format_cell(column),
-            self.token_name
-                .as_deref()
-                .filter(|_| column == UsageColumn::Person),
-        )
+        let token_name = if column == UsageColumn::Person {
+            self.token_name.as_deref()
+        } else {
+            None
+        };
+        format_sender(&self.format_cell(column), token_name)
     }
 }
 

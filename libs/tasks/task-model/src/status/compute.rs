@@ -40,11 +40,10 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
         // replaced.
         version: u64::try_from(set.len()).unwrap_or(u64::MAX),
         // The first revisions may have been removed.
-        created: first
-            .task
-            .find_time()
-            .filter(|_| first.revision > 1)
-            .map_or(first.time, |made| made.min(first.time)),
+        created: match first.task.find_time() {
+            Some(made) if first.revision > 1 => made.min(first.time),
+            _ => first.time,
+        },
         updated: set
             .values()
             .map(|fact| fact.time)
@@ -254,13 +253,15 @@ impl TaskStatus {
     /// for a check after the failure. After an automatic revert, `task.failed` contains the objects of the live
     /// revision. They are as recent as the `resourceVersion` in `task.reverted`.
     fn update_objects<'a>(&mut self, facts: impl Iterator<Item = &'a Fact> + Clone) {
-        let reverted_at = |fact: &Fact| match fact.body {
-            FactBody::Reverted {
-                observed_version, ..
-            } => Some((fact.revision, observed_version)),
-            _ => None,
-        };
-        let reverted: BTreeMap<_, _> = facts.clone().filter_map(reverted_at).collect();
+        let reverted: BTreeMap<_, _> = facts
+            .clone()
+            .filter_map(|fact| match fact.body {
+                FactBody::Reverted {
+                    observed_version, ..
+                } => Some((fact.revision, observed_version)),
+                _ => None,
+            })
+            .collect();
         let mut latest = None;
         for fact in facts {
             // A revision that could not look at the cluster has not changed it.

@@ -56,13 +56,16 @@ pub(super) struct ReadTicket(u64);
 
 impl<V: CacheValue> StatusCache<V> {
     pub(super) fn new(bytes: usize) -> Self {
-        let shard = || Shard {
-            young: HashMap::new(),
-            old: HashMap::new(),
-            bytes: 0,
-            changes: 0,
-        };
-        let shards = (0..SHARD_COUNT).map(|_| Mutex::new(shard())).collect();
+        let shards = (0..SHARD_COUNT)
+            .map(|_| {
+                Mutex::new(Shard {
+                    young: HashMap::new(),
+                    old: HashMap::new(),
+                    bytes: 0,
+                    changes: 0,
+                })
+            })
+            .collect();
         Self {
             hasher: RandomState::new(),
             shards,

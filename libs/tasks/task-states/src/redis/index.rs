@@ -103,12 +103,12 @@ pub(super) async fn remove_task(
         (suffixes_key(&key.tenant), id_suffix::reverse_id(key.id)),
     ];
     removals.extend(name.map(|name| (names_key(&key.tenant), name_member(name, key.id))));
-    let remove = |(key, member): (String, String)| async move {
+    try_join_all(removals.into_iter().map(|(key, member)| async move {
         client
             .run::<()>(&key, cmd("ZREM").arg(&key).arg(member))
             .await
-    };
-    try_join_all(removals.into_iter().map(remove)).await?;
+    }))
+    .await?;
     Ok(())
 }
 

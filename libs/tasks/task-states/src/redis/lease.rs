@@ -38,13 +38,12 @@ pub(super) async fn acquire(
     let epoch: i64 = scripts::ACQUIRE_LEASE
         .run(client, &keys, &[holder.into(), encode_milliseconds(ttl)])
         .await?;
-    let lease = || Lease {
+    Ok((epoch != 0).then(|| Lease {
         key: key.clone(),
         epoch: epoch.unsigned_abs(),
         holder: holder.to_owned(),
         taken_over: epoch < 0,
-    };
-    Ok((epoch != 0).then(lease))
+    }))
 }
 
 pub(super) async fn renew(client: &Client, lease: &Lease, ttl: Duration) -> Result<bool, Error> {

@@ -66,6 +66,7 @@ impl ObjectBlobs {
                 self.deadline.as_secs_f32()
             )));
         };
+
         match result {
             Ok(value) => Ok(StoreResponse::Done(value)),
             Err(object_store::Error::NotFound { .. }) => Ok(StoreResponse::Absent),
@@ -203,6 +204,7 @@ impl Blobs for ObjectBlobs {
         if let Some(folder) = &self.folder {
             return folder.list(prefix, after, limit).await;
         }
+
         let under = self.object_path(prefix)?;
         let listed = match after {
             Some(after) => self
@@ -210,6 +212,7 @@ impl Blobs for ObjectBlobs {
                 .list_with_offset(Some(&under), &self.object_path(after)?),
             None => self.store.list(Some(&under)),
         };
+
         let mut listed = listed.take(limit);
         let mut found = vec![];
         // Only the first entry of a page has to wait for the store, so the deadline applies to each page.

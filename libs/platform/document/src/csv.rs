@@ -91,6 +91,7 @@ pub fn read_row(
         open: false,
     };
     let mut position = Position::Start;
+
     loop {
         let before = row.text.len();
         if reader.read_until(b'\n', &mut row.text)? == 0 {
@@ -101,6 +102,7 @@ pub fn read_row(
         if before == 0 {
             remove_byte_order_mark(&mut row.text);
         }
+
         let added = row.text.get(before..).unwrap_or_default();
         if before == 0 {
             if added
@@ -112,6 +114,7 @@ pub fn read_row(
             }
             row.line = *lines;
         }
+
         position = added
             .iter()
             .fold(position, |position, byte| dialect.advance(position, *byte));

@@ -172,6 +172,7 @@ impl Reader {
             Node::Null if value.path.is_empty() => "; the file is empty",
             _ => "",
         };
+
         self.report_problem(
             value,
             "wrong_type",
@@ -199,6 +200,7 @@ impl Reader {
                         find_stray_character(name)?.description
                     ))
                 });
+
         self.push_problem(
             &value,
             "missing",
@@ -234,6 +236,7 @@ impl Reader {
         let Node::Map(entries) = map.value.node else {
             return;
         };
+
         for (key, node) in entries
             .iter()
             .filter(|(key, _)| !known.contains(&key.value.as_str()))
@@ -247,6 +250,7 @@ impl Reader {
                 (None, Some(near)) => format!("did you mean `{near}`?"),
                 (None, None) => format!("expected one of {}", known.join(", ")),
             };
+
             // The value can begin several lines below its key.
             let line = narrow(key.referenced.line());
             let column = narrow(key.referenced.column());

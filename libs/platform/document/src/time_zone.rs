@@ -12,6 +12,7 @@ pub fn find_time_zone(name: &str) -> Result<TimeZone, String> {
     if let Some(zone) = read_zone(name) {
         return Ok(zone);
     }
+
     let shown = name
         .chars()
         .take(80)

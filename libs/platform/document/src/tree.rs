@@ -156,6 +156,7 @@ fn to_problem(error: &serde_saphyr::Error) -> Problem {
                 .to_owned()
         }
     };
+
     Problem {
         line,
         column,

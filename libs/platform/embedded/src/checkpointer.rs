@@ -58,6 +58,7 @@ impl Checkpointer {
             committed.store(pages, Ordering::Relaxed);
             Ok(())
         }))?;
+
         let (requests, requested) = channel();
         let (answer, answers) = channel();
         let pages = log_pages.clone();
@@ -68,6 +69,7 @@ impl Checkpointer {
             path: path.to_owned(),
             source: Arc::new(source),
         })?;
+
         Ok(Self {
             log_pages,
             requests: Some(requests),

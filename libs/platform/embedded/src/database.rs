@@ -75,11 +75,13 @@ impl Database {
             format::open_checked(&path, synchronous).map_err(|error| name_fault(error, &path))?;
         let checkpointer = Checkpointer::start(&mut connection, &path, synchronous)
             .map_err(|error| name_fault(error, &path))?;
+
         let (sender, receiver) = mpsc::channel(writer::MAX_QUEUED_WRITES);
         let thread = std::thread::Builder::new()
             .name("embedded-writer".to_owned())
             .spawn(move || writer::run_writer(connection, checkpointer, receiver))
             .map_err(|source| Error::from_io(folder, source))?;
+
         let readers = ReaderPool::new(&path);
         let faults = FaultTracker::new(path);
         let inner = Inner {

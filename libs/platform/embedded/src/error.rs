@@ -124,6 +124,7 @@ impl Fault {
         use rusqlite::Error::{
             FromSqlConversionFailure, IntegralValueOutOfRange, InvalidColumnType, Utf8Error,
         };
+
         let reason = error.to_string();
         match error {
             FromSqlConversionFailure(_, _, cause) => Some(Self::UnreadableRecord {

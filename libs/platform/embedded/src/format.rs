@@ -47,12 +47,14 @@ fn find_fault(path: &Path) -> rusqlite::Result<Option<Fault>> {
     if bytes <= 1 {
         return Ok(Some(Fault::Emptied));
     }
+
     let connection = Connection::open(path)?;
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     let found = read_format(&connection)?;
     if found > STORED_FORMAT {
         return Ok(Some(Fault::NewerFormat { found }));
     }
+
     let has_tables: bool =
         connection.query_row("SELECT EXISTS (SELECT 1 FROM sqlite_schema)", [], |row| {
             row.get(0)
@@ -60,6 +62,7 @@ fn find_fault(path: &Path) -> rusqlite::Result<Option<Fault>> {
     if found == 0 && !has_tables {
         return Ok(Some(Fault::Emptied));
     }
+
     if bytes > MAX_CHECKED_BYTES {
         return Ok(None);
     }

@@ -29,6 +29,7 @@ impl FolderLock {
             .mode(0o700)
             .create(folder)
             .map_err(failed)?;
+
         let mut file = open_lock_file(folder).map_err(failed)?;
         match file.try_lock() {
             Ok(()) => {}
@@ -47,6 +48,7 @@ impl FolderLock {
             }
         }
         write_process_id(&mut file).map_err(failed)?;
+
         // The folder's own directory entry must survive power loss as well. Not every file system can sync a folder.
         let parent = match folder.parent() {
             // The parent of a relative path such as `.marea`.

@@ -111,6 +111,7 @@ pub(crate) fn run_writer(
     let mut batch: Vec<Box<dyn QueuedWrite>> = Vec::with_capacity(MAX_BATCH_SIZE);
     // True if SQLite currently syncs each commit. `None` for a temporary database, which is never synced.
     let mut synced = is_synced(&connection).then_some(true);
+
     while waiting.blocking_recv_many(&mut batch, MAX_BATCH_SIZE) > 0 {
         let began = Instant::now();
         let committed = set_sync(
@@ -124,6 +125,7 @@ pub(crate) fn run_writer(
         });
         metrics::histogram!("embedded_commit_batch_size").record(batch.len() as f64);
         metrics::histogram!("embedded_commit_seconds").record(began.elapsed());
+
         batch
             .drain(..)
             .for_each(|write| write.answer_caller(committed.clone()));

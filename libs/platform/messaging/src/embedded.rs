@@ -59,6 +59,7 @@ impl EmbeddedBus {
         database.create_tables(store::SCHEMA).await?;
         let rows = database.write(store::recover).await?;
         let next_seq = database.read(store::read_highest_seq)? + 1;
+
         let (acks, writer) = AckQueue::new(database.clone());
         let queues = MemoryQueues::default();
         let delayed = DelayedMessages::default();
@@ -70,6 +71,7 @@ impl EmbeddedBus {
             next_seq: AtomicI64::new(next_seq),
         });
         shared.enqueue(rows);
+
         let bus = Self {
             shared,
             stop: CancellationToken::new(),
@@ -103,10 +105,12 @@ impl EmbeddedBus {
                 return Err(PublishError::Refused("the queue is full".to_owned()));
             }
         }
+
         let rows = self.shared.create_rows(route, message);
         if rows.is_empty() {
             return Err(PublishError::Refused("no queue is bound".to_owned()));
         }
+
         // In a separate Tokio task, so that a stored message reaches its consumer even if the caller stops waiting.
         let stored = self
             .tasks
@@ -212,6 +216,7 @@ impl BusState {
         if let Some(queue) = topology::find_queue(queue) {
             return Some(self.memory_queue(queue).depth());
         }
+
         if let Some(queue) =
             consumed_queues().find(|q| topology::suspects_queue_name(q.name) == queue)
         {
@@ -220,6 +225,7 @@ impl BusState {
                 ..QueueDepth::default()
             });
         }
+
         for target in consumed_queues() {
             for &delay in target.delays() {
                 if topology::delay_queue_name(delay, target.name) == queue {

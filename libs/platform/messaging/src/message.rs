@@ -186,6 +186,7 @@ impl Message {
             datacontenttype: "application/json".to_owned(),
             data,
         };
+
         let body = serde_json::to_vec(&event).expect("our own types have string keys only");
         Self {
             id,

@@ -127,10 +127,12 @@ impl DeliveryProcessor {
         if self.handler.is_signal(&message) {
             return DeliveryVerdict::Acknowledge;
         }
+
         let span =
             tracing::info_span!("deliver", queue = self.queue.name, message.id, message.kind);
         let id = message.id.clone();
         record_message_age(self.queue, &message);
+
         let began = Instant::now();
         let verdict = self
             .run_handler(message, counters, alone.is_some())
@@ -152,6 +154,7 @@ impl DeliveryProcessor {
                 "its consumer crashed {times} times while it handled only this message"
             ));
         }
+
         let DeliveryCounters {
             postponements,
             panics,
@@ -164,6 +167,7 @@ impl DeliveryProcessor {
             redeliveries,
             maybe_repeated,
         };
+
         let handled =
             tokio::time::timeout(HANDLE_TIMEOUT, self.handle_with_retries(delivery, alone));
         let failure = match handled.await {
@@ -173,6 +177,7 @@ impl DeliveryProcessor {
                 HandlerFailure::Retry(format!("not handled within {HANDLE_TIMEOUT:?}").into())
             }
         };
+
         // The message did not crash the process when handled alone, so other messages caused its redeliveries.
         let redeliveries = if alone { 0 } else { counters.redeliveries };
         choose_verdict(
@@ -195,6 +200,7 @@ impl DeliveryProcessor {
         } else {
             Some(self.handler_lock.read().await)
         };
+
         let mut backoff =
             Backoff::new(Duration::from_millis(100), Duration::from_secs(1)).with_full_jitter();
         for _ in 1..IMMEDIATE_ATTEMPTS {

@@ -148,10 +148,12 @@ impl RabbitMqBus {
         if let Ok(Some(error)) = timeout_at(deadline, admin.first_failure()).await {
             return Err(error);
         }
+
         let publisher = Arc::new(Publisher::start("publish", &broker, CONFIRM_TIMEOUT));
         if admin.wait_until_up(Duration::ZERO).await.is_ok() {
             let _unreachable = timeout_at(deadline, publisher.wait_until_up()).await;
         }
+
         let (ballots, subscriptions, dead_letters, kept_groups) = Default::default();
         let bus = Self {
             broker,
@@ -163,6 +165,7 @@ impl RabbitMqBus {
             kept_groups,
             _stop_keeper: None,
         };
+
         let stop = CancellationToken::new();
         let kept = bus.clone();
         tokio::spawn(
@@ -187,6 +190,7 @@ impl RabbitMqBus {
             exchange: String::new(),
             key: self.broker.names.add_prefix(name),
         };
+
         match route {
             Route::Fact(kind) => Target {
                 exchange: self.broker.names.tasks_exchange(),
@@ -210,6 +214,7 @@ impl RabbitMqBus {
 impl Bus for RabbitMqBus {
     async fn publish(&self, route: &Route, message: Message) -> Result<(), PublishError> {
         crate::message::check_size(&message)?;
+
         let build_headers = || properties::build_headers(&message, DeliveryCounters::default());
         match route {
             Route::Ballots { group, index, .. } => {

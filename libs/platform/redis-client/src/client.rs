@@ -75,6 +75,7 @@ impl Client {
             connector.clone(),
             ANSWER_TIMEOUT,
         ));
+
         Ok(Self {
             seeds: endpoint.servers,
             connector,
@@ -98,6 +99,7 @@ impl Client {
         let mut destination = Destination::Master;
         let mut pause = Duration::ZERO;
         let mut backoff = RETRY_BACKOFF;
+
         loop {
             let (node, asking) = match destination {
                 Destination::Master => (self.find_master(slot).await?, false),
@@ -107,6 +109,7 @@ impl Client {
                 Ok(value) => return convert_value(&node, value),
                 Err(error) => error,
             };
+
             destination = match self.choose_destination(slot, &error) {
                 Some(destination) if began.elapsed() + pause < RETRY_TIMEOUT => destination,
                 _ => return Err(error),
@@ -146,6 +149,7 @@ impl Client {
                 .redirect_address()
                 .map(|address| self.find_or_add_node(&address))
         };
+
         match (error, error.refusal()) {
             (_, Some(ServerErrorKind::Moved)) => {
                 self.clustered.store(true, Ordering::Relaxed);
@@ -188,6 +192,7 @@ impl Client {
         if !self.clustered.load(Ordering::Relaxed) || !is_outdated() {
             return Ok(());
         }
+
         let began = Instant::now();
         let mut last_failure = self.last_failure.lock().await;
         if !is_outdated() {
@@ -200,6 +205,7 @@ impl Client {
         {
             return Err(last.error.clone());
         }
+
         let invalidations = self.invalidations.load(Ordering::Relaxed);
         let known: Vec<Address> = self.nodes.lock().keys().cloned().collect();
         let mut read = self.read_slots(known).await;
@@ -208,6 +214,7 @@ impl Client {
         }
         let ranges =
             read.inspect_err(|error| *last_failure = Some(TimedFailure::now(error.clone())))?;
+
         let slot_map = SlotMap::new(&ranges, |address| self.find_or_add_node(address));
         // Closes connections to servers without slots.
         *self.nodes.lock() = slot_map.masters();
@@ -225,6 +232,7 @@ impl Client {
             address: servers[0].clone(),
             reason: format!("no answer within {} s", SLOT_MAP_TIMEOUT.as_secs()),
         };
+
         let mut answers: FuturesUnordered<_> = servers
             .into_iter()
             .map(|address: Address| {
@@ -239,6 +247,7 @@ impl Client {
                 }
             })
             .collect();
+
         let first = async {
             while let Some(answer) = answers.next().await {
                 match answer {

@@ -75,6 +75,7 @@ impl Endpoint {
                 );
             }
         };
+
         let host = url
             .host_str()
             .filter(|host| !host.is_empty())
@@ -91,6 +92,7 @@ impl Endpoint {
                 );
             }
         }
+
         let login = Login {
             username: decode(url.username())?,
             password: decode(url.password().unwrap_or_default())?,
@@ -101,6 +103,7 @@ impl Endpoint {
             },
         };
         let certificates = CertificateFiles::from_query(url.query_pairs());
+
         Ok(Self {
             clustered,
             tls,

@@ -76,6 +76,7 @@ impl Node {
     pub async fn send(&self, command: &Cmd, asking: bool) -> Result<Value, CommandError> {
         let connection = self.connect().await?;
         let before = connection.answers.load(Ordering::Relaxed);
+
         match timeout(
             self.answer_timeout,
             exchange(&connection.requests, command, asking),
@@ -122,12 +123,14 @@ impl Node {
         {
             return Ok(open.clone());
         }
+
         state.connection = None;
         if let Some(last) = &state.last_failure
             && last.at.elapsed() < CONNECT_PAUSE
         {
             return Err(last.error.clone());
         }
+
         let opened = match timeout(CONNECT_TIMEOUT, self.open_connection()).await {
             Ok(opened) => opened,
             Err(_) => Err(self.unreachable(format!(
@@ -150,6 +153,7 @@ impl Node {
         let connection = start_connection(socket)
             .await
             .map_err(|error| self.unreachable(error.to_string()))?;
+
         let login = self
             .connector
             .read_login()

@@ -38,6 +38,7 @@ impl Script {
         let hash = self
             .hash
             .get_or_init(|| redis::Script::new(self.text).get_hash().to_owned());
+
         match client.run(&keys[0], &call("EVALSHA", hash)).await {
             Err(error) if error.is_unknown_script() => {
                 client.run(&keys[0], &call("EVAL", self.text)).await

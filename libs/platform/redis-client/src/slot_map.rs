@@ -85,6 +85,7 @@ pub(crate) fn parse_slots(answer: &Value, queried: &Address) -> Option<Vec<SlotR
         let [host, port, ..] = elements(master)? else {
             return None;
         };
+
         let host = match host {
             Value::BulkString(host) => String::from_utf8(host.clone()).ok()?,
             Value::SimpleString(host) => host.clone(),
@@ -95,6 +96,7 @@ pub(crate) fn parse_slots(answer: &Value, queried: &Address) -> Option<Vec<SlotR
         } else {
             host
         };
+
         let first = number(first)?;
         let last = number(last)?;
         let master = Address {
@@ -107,6 +109,7 @@ pub(crate) fn parse_slots(answer: &Value, queried: &Address) -> Option<Vec<SlotR
             master,
         })
     });
+
     ranges
         .collect::<Option<Vec<_>>>()
         .filter(|ranges| !ranges.is_empty())

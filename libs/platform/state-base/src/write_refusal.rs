@@ -21,6 +21,7 @@ pub async fn find_write_refusal(client: &Client) -> Option<String> {
             .map(|master| client.run_on::<i64>(master, &command)),
     )
     .await;
+
     answers
         .into_iter()
         .filter_map(Result::err)

@@ -137,6 +137,7 @@ impl Certificates {
         let Some(key) = self.key.as_ref().or(self.certificate.as_ref()) else {
             return Ok(None);
         };
+
         let pem = self
             .certificate
             .as_ref()
@@ -147,6 +148,7 @@ impl Certificates {
                 "the client certificate is not a certificate in PEM format",
             ));
         }
+
         let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| {
             io::Error::other(
                 "the client certificate needs a key in PEM format, without a passphrase",
@@ -156,6 +158,7 @@ impl Certificates {
         let key = key.map_err(|error| {
             io::Error::other(format!("the client key is not supported: {error}"))
         })?;
+
         let identity = CertifiedKey::new(chain, key);
         // The server judges everything else. It may accept a certificate that rustls cannot parse, such as X.509 v1.
         if matches!(

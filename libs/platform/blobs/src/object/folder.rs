@@ -70,6 +70,7 @@ impl Folder {
     pub(super) fn explain_error(&self, error: &(dyn std::error::Error + 'static)) -> Error {
         let mut causes = std::iter::successors(Some(error), |&cause| cause.source());
         let root = self.root.display();
+
         Error::Unavailable(
             match causes
                 .find_map(|cause| cause.downcast_ref::<io::Error>())
@@ -162,6 +163,7 @@ impl FolderWalk {
             .map(|entry| child_key(&entry?, prefix))
             .collect::<io::Result<Vec<_>>>()?;
         children.sort_unstable();
+
         for key in children.into_iter().flatten() {
             if self.found.len() >= self.limit {
                 break;

@@ -120,6 +120,7 @@ fn open_bucket(
     if bucket.is_empty() {
         return Err(URL_FORMS.to_owned());
     }
+
     let prefix = prefix.trim_matches('/');
     Path::parse(prefix).map_err(|e| e.to_string())?;
     let base = if prefix.is_empty() {
@@ -127,6 +128,7 @@ fn open_bucket(
     } else {
         format!("{prefix}/")
     };
+
     let store = open_store(bucket, options)?;
     let deadline = options.deadline;
     Ok(ObjectBlobs {
@@ -151,6 +153,7 @@ fn read_settings<K: FromStr>(
             .to_ascii_lowercase();
         Some((name.parse().ok()?, value.into_string().ok()?))
     });
+
     let from_options = options.settings.iter().map(|(name, value)| {
         let key = name.parse().map_err(|_| {
             format!(
@@ -159,6 +162,7 @@ fn read_settings<K: FromStr>(
         })?;
         Ok((key, value.clone()))
     });
+
     from_environment.map(Ok).chain(from_options).collect()
 }
 
@@ -189,6 +193,7 @@ fn open_gcs(bucket: &str, options: &Options) -> Result<Arc<dyn ObjectStore>, Str
             key => builder = builder.with_config(key, value),
         }
     }
+
     let builder = builder
         .with_bucket_name(bucket)
         .with_retry(options.retry_config())

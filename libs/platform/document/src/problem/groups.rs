@@ -62,11 +62,13 @@ mod tests {
             .push(Problem::warning("cluster_warning", "spec.x: deprecated in v1.2").on("Pod/p3"));
         problems
             .push(Problem::warning("cluster_warning", "spec.y: deprecated in v1.2").on("Pod/p3"));
+
         let groups = group_problems(&problems);
         let found = groups
             .iter()
             .map(|(p, n)| (p.code.as_str(), p.object.as_str(), *n))
             .collect::<Vec<_>>();
+
         assert_eq!(
             found,
             [

@@ -74,6 +74,7 @@ impl AckWriter {
                 ),
                 Some(0) | None => break,
             }
+
             while records.len() < MAX_BATCH_SIZE
                 && let Ok(record) = self.records.try_recv()
             {
@@ -81,6 +82,7 @@ impl AckWriter {
             }
             self.write(&mut records, &stop).await;
         }
+
         self.records.close();
         while let Ok(record) = self.records.try_recv() {
             records.push(record);

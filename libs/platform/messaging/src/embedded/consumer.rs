@@ -57,6 +57,7 @@ async fn consume_until_end(
     let _consumer = waiting.count_consumer();
     let mut jobs = JoinSet::new();
     let mut suspect = JoinSet::new();
+
     let end = loop {
         let full = jobs.len() >= usize::from(queue.prefetch);
         tokio::select! {
@@ -75,6 +76,7 @@ async fn consume_until_end(
             }
         }
     };
+
     while jobs.join_next().await.is_some() || suspect.join_next().await.is_some() {}
     end
 }
@@ -102,6 +104,7 @@ async fn handle_suspect(
     let _delivery: CountGuard<'_> = shared.memory_queue(row.queue).guard_delivery();
     let turn = processor.take_exclusive_turn().await;
     let seq = row.seq;
+
     let verdict = match shared
         .database
         .write(move |tx| store::begin_alone(tx, seq))
@@ -117,6 +120,7 @@ async fn handle_suspect(
             DeliveryVerdict::Postpone(Delay::S15, row.counters)
         }
     };
+
     if let Err(error) = shared
         .database
         .write(move |tx| store::end_alone(tx, seq))
@@ -124,6 +128,7 @@ async fn handle_suspect(
     {
         tracing::error!(%error, message.id = row.message.id, "could not store that a message was handled alone; a later crash may be counted against it");
     }
+
     apply_verdict(&shared, row, verdict).await;
     guard.into_iter().for_each(DeliveryGuard::complete);
 }

@@ -29,6 +29,7 @@ pub async fn move_messages(database: &Database, bus: &dyn Bus) -> Result<usize, 
     database.create_tables(store::SCHEMA).await?;
     let messages = database.scan(store::list_movable).await?;
     let count = messages.len();
+
     for group in ballot_groups().chain([&NOTIFICATIONS]) {
         if messages
             .iter()
@@ -37,6 +38,7 @@ pub async fn move_messages(database: &Database, bus: &dyn Bus) -> Result<usize, 
             bus.declare_queues(group, 1).await?;
         }
     }
+
     let moves = messages
         .into_iter()
         .map(|message| move_message(database, bus, message));

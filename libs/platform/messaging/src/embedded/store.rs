@@ -88,6 +88,7 @@ pub(super) fn insert(tx: &Transaction<'_>, rows: &[StoredMessage]) -> rusqlite::
     else {
         return Ok(());
     };
+
     let mut statement = tx.prepare_cached(sql)?;
     for (
         n,
@@ -110,6 +111,7 @@ pub(super) fn insert(tx: &Transaction<'_>, rows: &[StoredMessage]) -> rusqlite::
             ..
         } = counters;
         let body = body.as_ref();
+
         let values = params![
             seq,
             queue.name,
@@ -185,8 +187,10 @@ pub(super) fn recover(tx: &Transaction<'_>) -> rusqlite::Result<Vec<StoredMessag
         let sql = "UPDATE bus_messages SET due = ?1 WHERE due > ?1 AND queue = ?2";
         tx.execute(sql, params![latest_due.as_millisecond(), queue.name])?;
     }
+
     count_crashes(tx, now + CRASH_DELAY.duration())?;
     count_deliveries(tx, now)?;
+
     let sql = "SELECT queue, id, kind, body, headers, seq, due, retries, panics, redeliveries,
             coalesce((SELECT deaths FROM bus_alone WHERE bus_alone.seq = bus_messages.seq), 0)
         FROM bus_messages ORDER BY seq";
@@ -269,6 +273,7 @@ fn read_row(sql: &SqlRow<'_>) -> rusqlite::Result<Option<StoredMessage>> {
     let Some(queue) = topology::find_queue(&sql.get::<_, String>(0)?) else {
         return Ok(None);
     };
+
     let due = sql
         .get::<_, Option<i64>>(6)?
         .and_then(|due| Timestamp::from_millisecond(due).ok());
@@ -282,6 +287,7 @@ fn read_row(sql: &SqlRow<'_>) -> rusqlite::Result<Option<StoredMessage>> {
         redeliveries,
         crashes,
     };
+
     Ok(Some(StoredMessage {
         seq: sql.get(5)?,
         queue,
@@ -336,6 +342,7 @@ pub(super) fn insert_dead_letter(
     let time = Timestamp::now().to_string();
     let body = body.as_ref();
     let headers = encode_headers(message);
+
     let sql = "INSERT INTO bus_dead_letters (queue, reason, time, id, kind, body, headers) VALUES (?, ?, ?, ?, ?, ?, ?)";
     tx.prepare_cached(sql)?
         .execute(params![
@@ -403,6 +410,7 @@ pub(super) fn requeue_dead_letter(
     let Some(queue) = topology::find_queue(&queue) else {
         return Ok(Err(DeadLetterError::UnknownQueue(queue)));
     };
+
     delete_dead_letter(tx, id)?;
     let row = StoredMessage {
         seq,

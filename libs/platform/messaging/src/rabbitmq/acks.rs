@@ -61,6 +61,7 @@ impl PendingAcks {
             tag,
             multiple: run > 1,
         }));
+
         for (tag, acknowledged) in self
             .handled
             .iter_mut()
@@ -72,6 +73,7 @@ impl PendingAcks {
                 multiple: false,
             });
         }
+
         self.waiting = 0;
         self.is_urgent = false;
         acks

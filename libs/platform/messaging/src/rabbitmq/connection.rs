@@ -85,12 +85,14 @@ impl SupervisedConnection {
             purpose: Purpose::Create,
             logged: LoggedOutage::None,
         };
+
         let stopped = stop.clone();
         // Stopped by `_stop` when the handle is dropped.
         tokio::spawn(async move {
             stopped.run_until_cancelled(supervisor.run()).await;
             supervisor.close().await;
         });
+
         Self {
             state: watched,
             broken,
@@ -200,6 +202,7 @@ impl Supervisor {
                 }
                 Err(state) => self.record_failure(state),
             }
+
             self.dialer.node += 1;
             tokio::time::sleep(backoff.next_pause()).await;
         }
@@ -253,6 +256,7 @@ impl Supervisor {
         }
         self.state
             .send_replace(ConnectionState::Up(connection.clone()));
+
         // Reveals errors that came before the listener.
         let mut check = tokio::time::interval(Duration::from_secs(1));
         loop {
@@ -279,6 +283,7 @@ impl Supervisor {
         } else {
             LoggedOutage::Down
         };
+
         match &state {
             _ if outage <= self.logged => {}
             ConnectionState::Refused(error) if matches!(**error, ConnectError::Access(_)) => {
@@ -294,6 +299,7 @@ impl Supervisor {
                 "no connection to the broker; trying again"
             ),
         }
+
         self.logged = self.logged.max(outage);
         self.state.send_replace(state);
     }

@@ -64,6 +64,7 @@ pub(crate) async fn run(
     let supervised = SupervisedConnection::start(queue.name, &bus.broker);
     let processor = Arc::new(DeliveryProcessor::new(queue, handler));
     let suspects = SuspectConsumer::new(bus, queue, &processor);
+
     let mut backoff = RECONNECT_BACKOFF;
     while let Some(Some(connection)) = shutdown
         .run_until_cancelled(supervised.wait_for_connection())
@@ -248,6 +249,7 @@ impl ConsumerSession<'_> {
                     None => return SessionEnd::ConnectionUnusable("the broker cancelled the subscription".to_owned()),
                 },
             }
+
             if acks.are_due(self.queue.max_pending_acks())
                 && let Err(why) = send_acks(channel, acks.take()).await
             {
@@ -337,6 +339,7 @@ impl ConsumerSession<'_> {
         let cancel = channel.basic_cancel(deliveries.tag(), BasicCancelOptions::default());
         let _lost = timeout(FRAME_TIMEOUT, cancel).await;
         self.report_unstarted(deliveries);
+
         let mut flush = tokio::time::interval(MAX_ACK_DELAY);
         while !jobs.is_empty() {
             tokio::select! {
@@ -344,6 +347,7 @@ impl ConsumerSession<'_> {
                 _ = flush.tick(), if acks.waiting() > 0 => drop(send_acks(channel, acks.take()).await),
             }
         }
+
         let _lost = send_acks(channel, acks.take()).await;
         end
     }

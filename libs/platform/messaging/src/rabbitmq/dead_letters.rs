@@ -85,6 +85,7 @@ pub(super) async fn requeue_or_delete(
         action,
         caller,
     });
+
     let bus = bus.clone();
     run_detached(async move {
         let _scan = bus.dead_letters.scanning.lock().await;
@@ -122,9 +123,11 @@ async fn run_scan(
         .names
         .add_prefix(&format!("{DEAD_LETTER_QUEUE}.reader"));
     let channel = lock_scans(&connection, &lock).await?;
+
     let scanned = DeadLetterScan::new(bus, &channel, oldest, wanted)
         .run()
         .await;
+
     // Returns the unacknowledged letters of a failed scan to the queue. Awaited, so that the next scan sees them.
     let closed = await_answer(ANSWER_TIMEOUT, channel.close(200, "looked".into())).await;
     let unlocked = unlock_scans(&connection, &lock).await;
@@ -143,6 +146,7 @@ async fn lock_scans(connection: &Connection, lock: &str) -> Result<Channel, Brok
         };
         let declared =
             channel.queue_declare(lock.into(), options, declare::classic_queue_arguments());
+
         match tokio::time::timeout(ANSWER_TIMEOUT, declared).await {
             Ok(Ok(_)) => return Ok(channel),
             Ok(Err(error)) if is_locked(&error) && Instant::now() < until => {

@@ -185,6 +185,7 @@ impl<'a> Declarer<'a> {
                 )
                 .await
         };
+
         match declare(&self.channel, self.purpose == Purpose::Restore).await {
             Err(error) if is_not_found(&error) => {
                 self.channel = open_channel(self.connection).await?;
@@ -210,6 +211,7 @@ impl<'a> Declarer<'a> {
                 found => return found.map(Some),
             }
         }
+
         match kind {
             QueueKind::Consumed => self.create_consumed_queue(&queue).await?,
             QueueKind::Delay(delay, target) => {
@@ -217,6 +219,7 @@ impl<'a> Declarer<'a> {
                     .await?;
             }
         }
+
         if self.purpose == Purpose::Restore {
             tracing::warn!(
                 queue,

@@ -196,10 +196,12 @@ impl BallotGroups {
             if self.is_declared(group, index) {
                 return Ok(());
             }
+
             let connection = bus.admin_connection().await?;
             // Registering queue 0 marks the register as complete, so look for unregistered queues first.
             count_or_register_queues(bus, &connection, group, Freshness::Proven).await?;
             declare_members(&connection, &bus.broker, group, index).await?;
+
             for index in 0..=index {
                 self.first_declared
                     .lock()
@@ -276,6 +278,7 @@ async fn declare_members(
             }
         }
     };
+
     // `Ok` keeps the error of the declaration apart from that of the time limit.
     let declared = await_answer(DECLARE_TIMEOUT, declaring.map(Ok)).await?;
     declared.map_err(|e| BrokerError(connection::explain_declare_error(e)))
@@ -359,6 +362,7 @@ pub(super) async fn list_depths(
         };
         found.push(depth);
     }
+
     Ok(found)
 }
 

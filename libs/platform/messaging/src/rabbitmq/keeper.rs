@@ -83,11 +83,13 @@ async fn restore_topology(bus: &RabbitMqBus) -> Result<(), BrokerError> {
 async fn declare_all(bus: &RabbitMqBus, connection: &Connection) -> lapin::Result<()> {
     let mut declarer = Declarer::open(connection, &bus.broker, Purpose::Restore).await?;
     declarer.declare_topology().await?;
+
     for KeptGroup { group, members } in bus.kept_groups.list() {
         if !group.is_group {
             declarer.declare_single(group).await?;
             continue;
         }
+
         declarer.declare_helper_queues(group).await?;
         let Some(KeptMembers {
             count,
@@ -96,6 +98,7 @@ async fn declare_all(bus: &RabbitMqBus, connection: &Connection) -> lapin::Resul
         else {
             continue;
         };
+
         for index in 0..count {
             let depth = declarer.declare_member(group, index).await?;
             // In any other queue, probes would pile up.
@@ -111,6 +114,7 @@ async fn declare_all(bus: &RabbitMqBus, connection: &Connection) -> lapin::Resul
                 tracing::warn!(queue, "binding was missing; declared again");
             }
         }
+
         register::register_queues(
             &declarer.channel,
             &bus.broker.names,
@@ -119,5 +123,6 @@ async fn declare_all(bus: &RabbitMqBus, connection: &Connection) -> lapin::Resul
         )
         .await?;
     }
+
     declarer.close().await
 }

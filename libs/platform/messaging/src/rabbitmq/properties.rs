@@ -39,6 +39,7 @@ pub(crate) fn build_headers(message: &Message, counters: DeliveryCounters) -> Fi
             table.insert(name, AMQPValue::LongString(value.as_str().into()));
         }
     }
+
     let DeliveryCounters {
         postponements,
         panics,
@@ -116,6 +117,7 @@ pub(crate) fn read_message(properties: &BasicProperties, body: Vec<u8>) -> Recei
         |value: &Option<ShortString>| value.as_ref().map(ToString::to_string).unwrap_or_default();
     let id = text(properties.message_id());
     let kind = text(properties.kind());
+
     let empty = FieldTable::default();
     let table = properties.headers().as_ref().unwrap_or(&empty);
     let count = |name: &str| table.inner().get(name).and_then(read_count).unwrap_or(0);
@@ -126,6 +128,7 @@ pub(crate) fn read_message(properties: &BasicProperties, body: Vec<u8>) -> Recei
             .saturating_add(count_earlier_deliveries(properties)),
         crashes: count(CRASHES_HEADER),
     };
+
     let has_id_and_type = !id.is_empty() && !kind.is_empty();
     // The list of dead letters needs an id.
     let id = if id.is_empty() {

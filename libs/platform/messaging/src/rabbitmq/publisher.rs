@@ -93,6 +93,7 @@ impl Publisher {
         let supervising = supervise(supervised.clone(), queue, sender, refused_at.clone());
         // Stopped by `_stop` when the publisher is dropped.
         tokio::spawn(stop.clone().run_until_cancelled_owned(supervising));
+
         let unconfirmed_limit = Arc::new(Semaphore::new(MAX_UNCONFIRMED_MESSAGES));
         let names = broker.names.clone();
         Self {
@@ -142,6 +143,7 @@ impl Publisher {
     ) -> Result<(), PublishError> {
         let properties =
             properties::build_properties(message, headers).map_err(PublishError::Refused)?;
+
         let send_deadline = Instant::now() + SEND_TIMEOUT;
         self.wait_for_connection(send_deadline).await?;
         let permit = timeout_at(
@@ -151,6 +153,7 @@ impl Publisher {
         .await;
         let permit = permit.map_err(|_| unsent_error("too many messages wait for a confirm"))?;
         let permit = permit.expect("the semaphore is never closed");
+
         let (caller, answer) = oneshot::channel();
         let request = PublishRequest {
             target,
@@ -164,6 +167,7 @@ impl Publisher {
             .send(request)
             .await
             .map_err(|_| unsent_error("the bus is closed"))?;
+
         match timeout_at(Instant::now() + self.confirm_timeout, answer).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => Err(PublishError::Unknown),
@@ -187,6 +191,7 @@ impl Publisher {
                 Ok(())
             };
         }
+
         Err(PublishError::Unreachable(
             self.check_ready().err().unwrap_or_default(),
         ))
@@ -250,12 +255,14 @@ async fn supervise(
                 ChannelEnd::Lost(why) => break why,
             }
         };
+
         state.send_replace(PublisherState::Down(why.clone()));
         while let Ok(request) = requests.try_recv() {
             let _gone = request
                 .caller
                 .send(Err(PublishError::Unreachable(why.clone())));
         }
+
         supervised.report_broken(&connection, &why).await;
         tokio::time::sleep(backoff.next_pause()).await;
     }

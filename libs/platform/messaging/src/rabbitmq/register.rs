@@ -85,6 +85,7 @@ pub(super) async fn unregister_queues(
             )
             .await?;
     }
+
     channel.close(200, "removed".into()).await
 }
 

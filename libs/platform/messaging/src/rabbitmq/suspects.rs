@@ -103,6 +103,7 @@ impl<'a> SuspectConsumer<'a> {
         {
             return Ok(());
         }
+
         let channel = await_answer(ANSWER_TIMEOUT, open_channel(connection)).await?;
         let handled = self.handle_all(&channel, stop).await;
         let closed = await_answer(ANSWER_TIMEOUT, channel.close(200, "no suspects".into())).await;
@@ -160,6 +161,7 @@ impl<'a> SuspectConsumer<'a> {
         let ReceivedMessage {
             message, counters, ..
         } = properties::read_message(&delivery.properties, delivery.data);
+
         let guard = self.processor.announce_delivery(&message);
         let verdict = if again {
             self.postpone(&message, counters)
@@ -169,9 +171,11 @@ impl<'a> SuspectConsumer<'a> {
                 .process_alone(turn, message.clone(), counters)
                 .await
         };
+
         let carried_out = apply_verdict(&self.bus.publisher, self.queue, &message, verdict).await;
         carried_out.map_err(|e| BrokerError(e.to_string()))?;
         guard.into_iter().for_each(DeliveryGuard::complete);
+
         await_answer(
             ANSWER_TIMEOUT,
             channel.basic_ack(tag, BasicAckOptions::default()),

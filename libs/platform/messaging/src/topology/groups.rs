@@ -42,6 +42,7 @@ pub fn set_ballot_groups(names: &[String]) -> Result<(), InvalidGroups> {
             return Err(InvalidGroups::Name(name.clone()));
         }
     }
+
     let groups = GROUPS.get_or_init(|| make_groups(names));
     let is_set = groups
         .iter()

@@ -19,6 +19,7 @@ impl ConsumerSession<'_> {
         let mut subscriptions = FuturesUnordered::new();
         let mut subscribed = HashSet::new();
         let was_lost = AtomicBool::new(false);
+
         let searches = stream::unfold(true, async |is_first| {
             let freshness = if is_first {
                 Freshness::Proven
@@ -31,6 +32,7 @@ impl ConsumerSession<'_> {
             ))
         });
         let mut searches = pin!(searches);
+
         let mut end = loop {
             tokio::select! {
                 biased;
@@ -56,6 +58,7 @@ impl ConsumerSession<'_> {
                 },
             }
         };
+
         self.end_all.cancel();
         while let Some((_, other)) = subscriptions.next().await {
             if matches!(other, SessionEnd::ConnectionUnusable(_)) {

@@ -78,6 +78,7 @@ impl<'a> DeadLetterScan<'a> {
         for request in requests {
             wanted.entry(request.id.clone()).or_default().push(request);
         }
+
         let queue = bus.broker.names.add_prefix(DEAD_LETTER_QUEUE);
         let name = Uuid::now_v7().to_string();
         let (moved, acks, awaiting_ack) = Default::default();
@@ -114,6 +115,7 @@ impl<'a> DeadLetterScan<'a> {
         let Some(first) = self.get_letter().await? else {
             return Ok(());
         };
+
         let mut letters = self.subscribe().await?;
         let mut moving = FuturesUnordered::new();
         moving.push(self.start_decision(first));
@@ -131,6 +133,7 @@ impl<'a> DeadLetterScan<'a> {
                 },
             }
         }
+
         let cancel = self
             .channel
             .basic_cancel(letters.tag(), BasicCancelOptions::default());
@@ -192,6 +195,7 @@ impl<'a> DeadLetterScan<'a> {
             self.is_over = true;
             return ScanDecision::Keep;
         }
+
         if !time.is_empty()
             && !self.moved.insert(LetterIdentity {
                 id: id.clone(),
@@ -201,6 +205,7 @@ impl<'a> DeadLetterScan<'a> {
         {
             return ScanDecision::DeleteDuplicate;
         }
+
         if let Some(mut wanted) = self.wanted.remove(&id) {
             let first = wanted.remove(0);
             if !wanted.is_empty() {
@@ -208,6 +213,7 @@ impl<'a> DeadLetterScan<'a> {
             }
             return ScanDecision::Serve(first);
         }
+
         if let Some(oldest) = &mut self.oldest {
             oldest.add(read_letter(delivery));
         }
@@ -228,6 +234,7 @@ impl<'a> DeadLetterScan<'a> {
         if !was_last {
             return Ok(());
         }
+
         for Ack { tag, multiple } in self.acks.take() {
             await_answer(
                 ANSWER_TIMEOUT,
@@ -235,6 +242,7 @@ impl<'a> DeadLetterScan<'a> {
             )
             .await?;
         }
+
         for request in self.awaiting_ack.drain(..) {
             request.answer(Ok(true));
         }
@@ -269,6 +277,7 @@ async fn apply_decision(
         },
         ScanDecision::Keep => {}
     }
+
     let headers = properties::copy_letter_headers(&delivery.properties, &scan);
     let message = properties::read_message(&delivery.properties, delivery.data).message;
     let published = bus

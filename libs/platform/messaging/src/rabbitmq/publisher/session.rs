@@ -83,6 +83,7 @@ async fn serve_requests(
     let mut nacks = NackedTargets::default();
     let mut last_confirm = Instant::now();
     let mut check = tokio::time::interval(Duration::from_millis(250));
+
     loop {
         // Wait for all open confirms before the channel is replaced.
         let renewing = nacks.exceed_limit();
@@ -106,6 +107,7 @@ async fn serve_requests(
                 last_confirm = Instant::now();
             }
         }
+
         if !channel.status().connected() {
             return ChannelEnd::Lost("the connection was lost".to_owned());
         }
@@ -129,6 +131,7 @@ async fn send(channel: &Channel, request: PublishRequest) -> ConfirmedRequest {
     let sent = channel
         .basic_publish(exchange, key, options, &request.body, properties)
         .await;
+
     let confirm = match sent {
         Ok(confirm) => confirm.await,
         Err(error) => {
@@ -139,6 +142,7 @@ async fn send(channel: &Channel, request: PublishRequest) -> ConfirmedRequest {
             };
         }
     };
+
     let (result, returned) = match confirm {
         Ok(Confirmation::Ack(returned)) => (Ok(()), returned),
         Ok(Confirmation::Nack(returned)) => {
@@ -156,6 +160,7 @@ async fn send(channel: &Channel, request: PublishRequest) -> ConfirmedRequest {
             id: message_id(&message.properties),
         }
     });
+
     ConfirmedRequest {
         request,
         result,

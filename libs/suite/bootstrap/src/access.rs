@@ -131,10 +131,12 @@ impl Access {
         let Some(header) = header else {
             return self.0.local.clone().ok_or(AccessError::Missing);
         };
+
         let token = self.verify_token(header).await?;
         if token.expires.is_some_and(|end| end <= Timestamp::now()) {
             return Err(AccessError::Unknown);
         }
+
         let tenant = self
             .find_tenant(&token.tenant)
             .await?
@@ -208,6 +210,7 @@ impl Access {
         if self.0.admin.as_ref().is_some_and(|a| a.tenant == *name) {
             return Ok(Some(Arc::new(token::platform_tenant())));
         }
+
         self.0
             .tenants
             .get(name, &self.0.read_history, || {

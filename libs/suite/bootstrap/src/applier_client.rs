@@ -56,12 +56,14 @@ impl ApplierClient {
             .connect_timeout(Duration::from_secs(2))
             .build();
         let http = http.expect("a client without certificates of its own can always be built");
+
         let url = url.trim_end_matches('/').to_owned();
         let slots = |count| Arc::new(Semaphore::new(count));
         let calls = slots(MAX_CALLS);
         let downloads = slots(MAX_DOWNLOADS);
         let followed_logs = slots(MAX_FOLLOWED_LOGS);
         let token = token.list_entries().next().unwrap_or_default().into();
+
         Self {
             http,
             url,
@@ -131,6 +133,7 @@ impl ApplierClient {
             .map_err(|()| misconfigured())?
             .extend(path);
         url.query_pairs_mut().extend_pairs(query);
+
         self.forward_request(
             self.http.request(method, url).body(body),
             slot,
@@ -157,6 +160,7 @@ impl ApplierClient {
                 )));
             }
         };
+
         if answer.status() == StatusCode::UNAUTHORIZED {
             tracing::error!(
                 "cluster-applier refuses the internal token; set the same `internal_token` for both services"
@@ -165,11 +169,13 @@ impl ApplierClient {
                 "the services have different internal tokens; an administrator must correct the setting",
             ));
         }
+
         let status = answer.status();
         let headers = FORWARDED_HEADERS
             .into_iter()
             .filter_map(|name| Some((name.clone(), answer.headers().get(name)?.clone())));
         let headers: HeaderMap = headers.collect();
+
         let mut bytes = answer.bytes_stream();
         // The stream holds the slot until the last byte.
         let body = futures::stream::poll_fn(move |cx| {
@@ -188,10 +194,12 @@ pub async fn read_answer<T: DeserializeOwned>(answer: Response) -> Result<T, Htt
     let body = axum::body::to_bytes(answer.into_body(), MAX_ANSWER_BYTES)
         .await
         .map_err(|_| unreadable())?;
+
     if status.is_success() {
         return serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
             .map_err(|_| unreadable());
     }
+
     let problem: serde_json::Value = serde_json::from_slice(&body).map_err(|_| unreadable())?;
     let code = problem["type"]
         .as_str()

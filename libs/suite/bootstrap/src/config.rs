@@ -116,6 +116,7 @@ impl Layers {
             .map_err(|e| ConfigError(format!("{file}:{}: {}", e.line, e.message)))?;
         let values: Option<Map<String, Value>> = serde_saphyr::from_str(&text)
             .map_err(|_| ConfigError(format!("{file}{}", describe_mistake(&text))))?;
+
         for (key, value) in values.unwrap_or_default() {
             let found = self.find_setting(&key, &format!("{file}: `{key}`"));
             // An invisible character makes a known key unknown, and a number or list a text.
@@ -133,6 +134,7 @@ impl Layers {
             {
                 return Err(ConfigError(format!("{file}{mistake}")));
             }
+
             found?;
             self.values.insert(key, value);
         }
@@ -154,6 +156,7 @@ impl Layers {
             else {
                 continue;
             };
+
             let setting = key.to_ascii_lowercase();
             // For example, `console` has a setting `server`. All other services ignore `MAREA_SERVER`, because it is
             // for the command line.
@@ -163,6 +166,7 @@ impl Layers {
             if other && !self.known.contains_key(setting.as_str()) {
                 continue;
             }
+
             self.add_text(&setting, value, &format!("the variable {name}"))?;
         }
         Ok(())

@@ -136,6 +136,7 @@ pub async fn connect_bus(
 ) -> Result<Arc<dyn Bus>, ConnectError> {
     MissingSettings::check(|missing| platform.require_amqp(missing))?;
     set_ballot_groups(platform)?;
+
     let backend = Backend::new("amqp", "RabbitMQ", &platform.amqp);
     let urls = platform
         .amqp
@@ -148,6 +149,7 @@ pub async fn connect_bus(
         prefix: platform.amqp_prefix.clone(),
         name: service.to_owned(),
     };
+
     let mut outage = OutageLog::new(&backend);
     let bus = outage
         .watch_attempt(RabbitMqBus::connect(config))

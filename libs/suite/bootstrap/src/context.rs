@@ -90,11 +90,13 @@ impl RecordsContext {
             let records = checked.clone();
             async move { records.check_ready().await.map_err(|e| e.to_string()) }
         });
+
         let checked = records.clone();
         readiness.add_write_check("records", move || {
             let records = checked.clone();
             async move { records.find_write_refusal().await }
         });
+
         let (guard, internal_token, stopping, platform) = Default::default();
         Self {
             service,

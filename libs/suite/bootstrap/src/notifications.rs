@@ -70,6 +70,7 @@ impl SubscribedTenants {
             .or_default()
             .clone();
         let late = |_| blobs::Error::Unavailable("no list of receivers in time".to_owned());
+
         let called = Instant::now();
         let mut answer = timeout(2 * READ_TIMEOUT, entry.lock())
             .await
@@ -77,6 +78,7 @@ impl SubscribedTenants {
         if let Some(known) = answer.filter(|known| known.asked + RECEIVER_CACHE_TIME > called) {
             return Ok(known.has_receivers);
         }
+
         let asked = Instant::now();
         let read = timeout(READ_TIMEOUT, self.records.has_receivers(Some(tenant)))
             .await

@@ -136,6 +136,7 @@ impl Platform {
         );
         let problem = Problem::error("service_not_configured", text)
             .at(format!("metadata.annotations[{NEEDS}]"));
+
         match rendered
             .objects
             .iter()

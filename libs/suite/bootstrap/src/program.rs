@@ -105,6 +105,7 @@ fn run_program<T: Settings>(
             render_yaml(&config, |_| true)
         ));
     }
+
     let mut builder = match program.threads {
         Threads::One if std::env::var_os("TOKIO_WORKER_THREADS").is_none() => {
             tokio::runtime::Builder::new_current_thread()
@@ -115,6 +116,7 @@ fn run_program<T: Settings>(
         .enable_all()
         .build()
         .expect("a runtime needs only threads and an event queue");
+
     let code = runtime.block_on(run_with_telemetry(program, platform, config, work));
     // Aborts all work that is still running. Dropping the runtime instead would wait for blocking calls.
     runtime.shutdown_timeout(Duration::ZERO);
@@ -138,9 +140,11 @@ async fn run_with_telemetry<T: Settings>(
     if let Err(error) = telemetry::install(program.name, program.version, &platform) {
         return report_invalid(program.name, &error);
     }
+
     raise_open_files_limit();
     let outcome = run_until_stopped(program, platform, config, work).await;
     telemetry::flush().await;
+
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => match error.downcast_ref::<ConnectError>() {
@@ -162,6 +166,7 @@ async fn run_until_stopped<T: Settings>(
     let signals = Signals::listen()?;
     let drain_seconds = platform.drain_seconds;
     tracing::info!(service = program.name, version = program.version, "started");
+
     let deadline = async {
         signals.drain.cancelled().await;
         tracing::info!(
@@ -194,6 +199,7 @@ fn build_command<T: Settings>(program: &Program, wanted: SettingFilter) -> Comma
         .long("print-config")
         .action(ArgAction::SetTrue);
     let print = print.help("Print the resulting settings, with secrets hidden, and exit");
+
     Command::new(program.name)
         // In container images, every program's file is named `program`.
         .bin_name(program.name)
@@ -217,6 +223,7 @@ fn setting_flags<T: Settings>(wanted: SettingFilter) -> impl Iterator<Item = Arg
             let flag = Arg::new(*key)
                 .long(key.replace('_', "-"))
                 .value_name("VALUE");
+
             let default = match defaults.get(*key) {
                 Some(serde_json::Value::String(text)) if !text.is_empty() => {
                     format!(" [default: {text}]")
@@ -229,6 +236,7 @@ fn setting_flags<T: Settings>(wanted: SettingFilter) -> impl Iterator<Item = Arg
             let flag = flag
                 .help(format!("{}{default}", help.trim()))
                 .value_parser(NonEmptyStringValueParser::new());
+
             let switch = defaults
                 .get(*key)
                 .is_some_and(serde_json::Value::is_boolean);
@@ -249,6 +257,7 @@ fn read_settings<T: Settings>(
     let mut layers = Layers::default();
     layers.declare_some::<Platform>(wanted);
     layers.declare::<T>();
+
     if let Some(file) = matches.get_one::<PathBuf>("config") {
         layers.add_file(file)?;
     }
@@ -263,5 +272,6 @@ fn read_settings<T: Settings>(
             layers.add_text(key, value, &format!("--{}", key.replace('_', "-")))?;
         }
     }
+
     Ok((layers.read_settings()?, layers.read_settings()?))
 }

@@ -139,6 +139,7 @@ impl Readiness {
             self.run_checks(|_| true),
             join_all(refusals.collect::<Vec<_>>())
         );
+
         let mut refusing = Outages::new();
         for (name, refusal) in refusals {
             let reason = if outages.contains_key(name) {
@@ -152,6 +153,7 @@ impl Readiness {
                 refusing.insert(name, reason);
             }
         }
+
         let (tolerated, missing) = outages
             .into_iter()
             .partition(|(name, _)| self.is_tolerated(name));
@@ -175,6 +177,7 @@ impl Readiness {
             .cloned()
             .collect::<Vec<_>>();
         let names: Vec<_> = checks.iter().map(|(name, _)| *name).collect();
+
         let results = checks.into_iter().map(|(name, check)| async move {
             let answer = timeout(CHECK_TIMEOUT, check()).await;
             let failed = answer
@@ -183,6 +186,7 @@ impl Readiness {
             failed.map(|reason| (name, reason))
         });
         let outages: Outages = join_all(results).await.into_iter().flatten().collect();
+
         for name in names {
             metrics::gauge!("marea_dependency_up", "dependency" => name)
                 .set(u8::from(!outages.contains_key(name)));

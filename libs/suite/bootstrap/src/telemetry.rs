@@ -106,6 +106,7 @@ pub fn install(
 ) -> Result<(), ConfigError> {
     crate::install_tls();
     install_metrics();
+
     let mut plan = traces::ExportPlan::new(&platform.otlp, &traces::read_variable);
     let warnings = std::mem::take(&mut plan.warnings);
     let provider = plan.start(traces::describe_process(
@@ -120,6 +121,7 @@ pub fn install(
             .with_tracer(t)
             .with_filter(select_own_spans())
     });
+
     let logs = create_log_layer(&platform.log_format)?
         .with_filter(parse_filter(&platform.log)?.and(without_payloads()));
     // Counts do not depend on the log filter.
@@ -130,6 +132,7 @@ pub fn install(
         .with(traces)
         .try_init();
     installed.map_err(|e| ConfigError(format!("telemetry is installed already: {e}")))?;
+
     count_panics();
     log_filter::warn_about_unknown_level(&platform.log);
     for warning in warnings {

@@ -155,6 +155,7 @@ impl Client {
             .filter(|(_, is_set)| *is_set)
             .map(|(key, _)| (key, "true"))
             .collect();
+
         self.request_json(
             Method::PUT,
             self.build_url(&["contests", name], &query)?,
@@ -182,6 +183,7 @@ impl Client {
                 Ok(changed) => changed,
                 Err(refusal) => return Ok(Err(refusal)),
             };
+
             let stored = self.replace_contest(&changed, current.revision());
             attempts += 1;
             match stored.await {
@@ -334,6 +336,7 @@ impl Client {
             path: url.path().to_owned(),
             reason,
         };
+
         // Parsed twice, because a map of values loses the order.
         let whole: Box<RawValue> = self.get_json(url.clone()).await?;
         let contest = serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
@@ -341,6 +344,7 @@ impl Client {
             definition,
             plain_quotes,
         } = serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
+
         let definition =
             Definition::parse_canonical_json(definition.get()).map_err(|problems| {
                 let first = problems.first().map(ToString::to_string);

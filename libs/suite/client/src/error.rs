@@ -89,6 +89,7 @@ impl fmt::Display for Refusal {
             (false, true) => f.write_str(title)?,
             (true, true) => write!(f, "the server returned status {status}")?,
         }
+
         // The detail already contains problems that concern the whole request, and may contain the first other one.
         errors
             .iter()

@@ -107,6 +107,7 @@ impl Client {
                 invalid(format!("{EXPECTED_ADDRESS}, perhaps http://{shown}"))
             }
         })?;
+
         if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
             return Err(invalid(EXPECTED_ADDRESS.to_owned()));
         }
@@ -119,6 +120,7 @@ impl Client {
         {
             return Err(Error::Token);
         }
+
         Ok(Self {
             http: build_http_client(&url, Some(RESPONSE_TIMEOUT))?,
             base: url,
@@ -224,6 +226,7 @@ fn build_http_client(url: &Url, silence: Option<Duration>) -> Result<reqwest::Cl
     if let Some(silence) = silence {
         builder = builder.read_timeout(silence);
     }
+
     // A proxy from the environment cannot reach this machine's loopback address.
     if matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]")) {
         builder = builder.no_proxy();
@@ -232,6 +235,7 @@ fn build_http_client(url: &Url, silence: Option<Duration>) -> Result<reqwest::Cl
             builder = builder.tls_certs_only([]);
         }
     }
+
     builder.build().map_err(|e| Error::Server {
         server: hide_credentials(url.as_str()),
         reason: error::root_cause(&e),

@@ -86,6 +86,7 @@ fn attach_run(
             )
         },
     );
+
     let values = serde_json::to_string(secrets).expect("the names are texts");
     request.multipart(if secrets.0.is_empty() {
         form
@@ -135,6 +136,7 @@ impl Client {
                 )?,
             ),
         };
+
         let key = key.map_or_else(new_idempotency_key, str::to_owned);
         self.request_json(method, url, |r| {
             attach_run(r, sent).header("idempotency-key", &key)
@@ -247,6 +249,7 @@ impl Client {
             RunOutput::Table(TableFormat::Csv) => ("table", Some(("format", "csv"))),
             RunOutput::Table(TableFormat::Jsonl) => ("table", Some(("format", "jsonl"))),
         };
+
         let response = self
             .send(
                 &Method::GET,

@@ -50,6 +50,7 @@ impl Client {
                     url,
                 )
                 .await?;
+
             response
                 .bytes()
                 .await
@@ -218,11 +219,13 @@ async fn read_refusal(status: StatusCode, url: &Url, response: Response) -> Erro
         body: serde_json::from_slice(&body).unwrap_or_default(),
         ..Refusal::default()
     };
+
     // Errors about ballots have another form: each names its ballot.
     #[cfg(feature = "platform")]
     if let Ok(BallotErrors { errors }) = serde_json::from_slice(&body) {
         (refusal.body.errors, refusal.rejected) = (vec![], errors);
     }
+
     if refusal.body.title.is_empty() && refusal.body.detail.is_empty() {
         refusal.body.detail = format!("the server returned {status} for {}", url.path());
     }

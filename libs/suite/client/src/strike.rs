@@ -48,6 +48,7 @@ impl Client {
             .into_iter()
             .filter_map(|(key, value)| Some((key, value.as_deref()?)))
             .collect();
+
         let deadline = Instant::now() + ARRIVAL_TIMEOUT;
         loop {
             let state = self
@@ -72,6 +73,7 @@ impl Client {
             if state.count_changes(command) == 0 {
                 break;
             }
+
             self.send_strike(contest, command).await?;
             let changed = async {
                 loop {
@@ -86,6 +88,7 @@ impl Client {
             };
             state = later;
         }
+
         Ok(state)
     }
 

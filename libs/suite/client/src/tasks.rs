@@ -124,6 +124,7 @@ impl RevisionOptions {
         });
         let deadline = self.ready_deadline.as_deref();
         let target = self.target.as_deref();
+
         let Provenance {
             commit,
             uncommitted,
@@ -138,6 +139,7 @@ impl RevisionOptions {
         let [commit, author, chart, message, followed_path, fingerprint] =
             [commit, author, chart, message, followed_path, fingerprint]
                 .map(|text| Some(text.as_str()).filter(|text| !text.is_empty()));
+
         [
             ("on_failure", on_failure),
             ("ready_deadline", deadline),
@@ -264,6 +266,7 @@ impl Client {
                 )?,
             ),
         };
+
         self.request_json(method, url, |r| upload.attach_files(r))
             .await
     }
@@ -512,6 +515,7 @@ impl Client {
             ]
             .into_iter(),
         );
+
         let is_run_name = task_model::RunName::translate(task) != task;
         let task = if is_run_name {
             self.get_status(task).await?.id.to_string()
@@ -519,6 +523,7 @@ impl Client {
             task.to_owned()
         };
         let url = self.build_url(&["status", &task, "logs"], &query)?;
+
         let client = if wanted.follow {
             self.without_timeout()?
         } else {

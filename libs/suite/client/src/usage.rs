@@ -53,6 +53,7 @@ impl Client {
             ("tenant", tenant),
             ("format", format),
         ];
+
         self.build_url(
             &["usage"],
             &query

@@ -68,6 +68,7 @@ impl Client {
             &["versions"],
             &[selection.query(), vec![("wait", wait.as_str())]].concat(),
         )?;
+
         let answer = self
             .send(&Method::GET, &url, |request| {
                 let request = request.header(header::ACCEPT, "application/json");
@@ -82,6 +83,7 @@ impl Client {
             Err(error) if error.status() == Some(304) => return Ok(None),
             answer => answer?,
         };
+
         let tag = response
             .headers()
             .get(header::ETAG)

@@ -23,6 +23,7 @@ pub fn estimate_waiting_ballots(readings: &[Reading]) -> Option<u64> {
     if depth <= 0.0 {
         return Some(0);
     }
+
     let mut batches = 0.0;
     let mut ballots = 0.0;
     let mut covered_since = None::<Timestamp>;
@@ -34,10 +35,12 @@ pub fn estimate_waiting_ballots(readings: &[Reading]) -> Option<u64> {
         {
             break;
         }
+
         if covered_since.is_some_and(|since| reading.at.duration_since(since) > MAX_OVERLAP) {
             continue;
         }
         covered_since = Some(reading.at - reading.window);
+
         let rates = reading
             .get(Measure::Batches, BALLOTS)
             .zip(reading.get(Measure::BatchedBallots, BALLOTS));
@@ -49,6 +52,7 @@ pub fn estimate_waiting_ballots(readings: &[Reading]) -> Option<u64> {
         batches += taken;
         ballots += taken * ballot_rate / batch_rate;
     }
+
     // Beats say nothing about the size of older batches.
     (ballots > 0.0 || batches.round() >= depth).then(|| round_estimate(ballots / batches * depth))
 }

@@ -49,6 +49,7 @@ pub fn list_findings(flow: &Flow, readings: &[Reading]) -> Vec<FlowFinding> {
                 warn(DEAD_LETTERS, text, "dead-letters")
             }),
     );
+
     findings.sort_by_key(|finding| !finding.critical);
     findings
 }
@@ -135,12 +136,14 @@ fn find_backlog(service: &ServiceFlow, flow: &Flow, readings: &[Reading]) -> Opt
     let name = service.name.as_str();
     let queue = service.queue?;
     let depth = queue.depth.filter(|depth| *depth > 0)?;
+
     let amount = match flow.ballots.waiting {
         Some(ballots @ 1..) if name == "tally" => format_count(ballots, "ballot"),
         _ if name == "tally" => format_phrase(depth, "batch of ballots", "batches of ballots"),
         _ => format_count(depth, "message"),
     };
     let behind = format!("{name} is {amount} behind");
+
     match queue.out_per_second {
         Some(rate) if rate > 0.0 => {
             let seconds = depth as f64 / rate;

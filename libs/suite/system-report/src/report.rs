@@ -41,6 +41,7 @@ pub fn build_report(readings: &[Reading], installation: Installation) -> Flow {
     let nothing = Reading::new(Timestamp::UNIX_EPOCH, Duration::ZERO);
     let now = readings.last().unwrap_or(&nothing);
     let queues = list_queues(now);
+
     let services = list_services()
         .map(|name| ServiceFlow {
             name: String::from(name),
@@ -54,6 +55,7 @@ pub fn build_report(readings: &[Reading], installation: Installation) -> Flow {
             scaling: installation.scaling.get(name).copied().unwrap_or_default(),
         })
         .collect();
+
     let mut flow = Flow {
         source: installation.source,
         measured: readings.last().map(|reading| reading.at),
@@ -109,11 +111,13 @@ fn list_queues(now: &Reading) -> Vec<QueueFlow> {
         .list_parts(Measure::Depth)
         .chain(now.list_parts(Measure::Handled))
         .collect();
+
     let mut queues = Vec::new();
     for name in names {
         let Some(consumer) = find_consumer(name) else {
             continue;
         };
+
         let handled = now.get(Measure::Handled, name);
         let arrived = handled
             .zip(now.get(Measure::Growth, name))
@@ -129,6 +133,7 @@ fn list_queues(now: &Reading) -> Vec<QueueFlow> {
             figures,
         });
     }
+
     // The broker has the queues of a group only once a ballot was sent to them.
     let has_ballot_queues = now.get(Measure::Depth, "tally").is_some();
     queues.retain(|queue| {
@@ -194,6 +199,7 @@ fn build_history(readings: &[Reading], rules: &[RuleFlow]) -> FlowHistory {
             },
         )
     };
+
     FlowHistory {
         times: readings
             .iter()

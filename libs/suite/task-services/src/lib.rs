@@ -129,6 +129,7 @@ impl TaskServers {
                 }
             }
         });
+
         let mut all = ServerAccess::default();
         for provided in try_join_all(requests).await? {
             all.variables.extend(provided.variables);
@@ -150,6 +151,7 @@ impl TaskServers {
         if *is_simulated {
             return Ok(());
         }
+
         let name = account_name(task);
         let rabbitmq = rabbitmq
             .as_ref()
@@ -160,6 +162,7 @@ impl TaskServers {
         let storage = storage
             .as_ref()
             .map(|server| limit_time(TaskServer::Storage, server.remove(&name)));
+
         let rabbitmq = OptionFuture::from(rabbitmq);
         let redis = OptionFuture::from(redis);
         let storage = OptionFuture::from(storage);
@@ -234,6 +237,7 @@ impl TaskServers {
         else {
             return Ok(());
         };
+
         let mut result = Ok(());
         for tenant in UploadStore::list_tenants(&all)
             .await
@@ -274,6 +278,7 @@ impl Servers {
             );
             return Err(SettingsError::new("task_secret", reason));
         }
+
         Ok(Self {
             rabbitmq: rabbitmq.as_ref().map(RabbitMq::new).transpose()?,
             redis: redis.as_ref().map(Redis::new).transpose()?,
@@ -340,6 +345,7 @@ impl Servers {
                 warnings: vec![],
             });
         }
+
         let uploads = limits
             .uploads_of
             .as_ref()

@@ -70,6 +70,7 @@ fn list_variables(
             "`cacertfile` contains a private key, which every task would get; remove it".to_owned(),
         );
     }
+
     // Without `keyfile`, the key is in `certfile`. Programs should find it in one place.
     let key = key.or_else(|| certificate.clone());
     let prefix = server.to_string().to_uppercase();
@@ -78,6 +79,7 @@ fn list_variables(
         .into_iter()
         .filter_map(|(name, pem)| Some((format!("{prefix}_TLS_{name}"), pem?)))
         .collect();
+
     match variables
         .iter()
         .find(|(_, pem)| pem.len() > MAX_VARIABLE_BYTES)

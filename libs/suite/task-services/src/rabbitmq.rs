@@ -89,6 +89,7 @@ impl RabbitMq {
                 .put(&path, &encode_policy(POLICY_PRIORITY + 1, &size))
                 .await?;
         }
+
         let path = format!("policies/{vhost}/limit-streams");
         self.management
             .put(
@@ -142,6 +143,7 @@ impl RabbitMq {
             "{}://{name}:{password}@{host}:{port}/{name}",
             self.address.scheme()
         );
+
         let variables = [
             ("AMQP_URL", amqp_url),
             ("RABBITMQ_HOST", host.to_owned()),

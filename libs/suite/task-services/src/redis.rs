@@ -100,6 +100,7 @@ impl Redis {
             // Read after the lists, so that a user that was just created is not taken for an unknown one.
             let mut entries = register.read().await?;
             register.restore_lost(&mut entries, &listed).await?;
+
             let entries = &entries;
             let repairs = nodes.iter().zip(listed);
             let repairs = repairs.map(|(node, listed)| async move {
@@ -111,6 +112,7 @@ impl Redis {
             });
             let (results, repaired): (Vec<_>, Vec<_>) = join_all(repairs).await.into_iter().unzip();
             let repaired = repaired.concat();
+
             // The repair may have undone a creation or removal that ran meanwhile. Both write the register first.
             if !repaired.is_empty() {
                 let current = register.read().await?;
@@ -137,6 +139,7 @@ impl Redis {
             if !run_id.is_empty() && state_incarnation.contains(run_id) {
                 return Err(Error::SharedRedis);
             }
+
             if !self.has_warned.load(Relaxed) && users::is_open_to_everybody(node).await? {
                 self.has_warned.store(true, Relaxed);
                 tracing::warn!(
@@ -187,6 +190,7 @@ async fn repair_node(
     let listed = listed?;
     let rules = CommandRules::read(node).await?;
     let fingerprint = rules.fingerprint();
+
     for (task, entry) in entries {
         match entry {
             UserEntry::Active(hash)

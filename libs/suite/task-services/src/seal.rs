@@ -40,6 +40,7 @@ mod tests {
         let sealed = servers.seal(&task, b"hunter2".into());
         assert_eq!(servers.unseal(&task, &sealed).unwrap(), b"hunter2");
         assert_ne!(servers.seal(&task, b"hunter2".into()), sealed);
+
         assert_eq!(
             servers.unseal(
                 &TaskKey {

@@ -22,6 +22,7 @@ pub(crate) fn placeholder_settings() -> Settings {
         .into_iter()
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect();
+
     Settings {
         rabbitmq: Some(RabbitMqSettings {
             address: "amqp://rabbitmq.invalid:5672".to_owned(),

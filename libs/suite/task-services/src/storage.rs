@@ -137,6 +137,7 @@ impl Storage {
                 warnings,
             });
         };
+
         let known = known.get(KEY_ID).zip(known.get(SECRET_KEY));
         let known = known.map(|(id, secret)| AccessKey {
             id: id.clone(),
@@ -147,6 +148,7 @@ impl Storage {
             .encode_policy(name, readable.iter().map(|(_, folder)| folder.as_str()));
         iam.create_user(name, &policy).await?;
         let key = self.provide_key(iam, name, known).await?;
+
         Ok(ServerAccess {
             variables: self.list_variables(name, &key),
             warnings: vec![],
@@ -212,6 +214,7 @@ impl Storage {
             .bucket
             .list_objects(&format!("{folder}result"), Some("/"))
             .await?;
+
         // An earlier run may have stored its result under another name. Of files with the same time, the first one by
         // name is opened.
         let newest = objects
@@ -220,6 +223,7 @@ impl Storage {
         let Some(key) = newest.map(|object| object.key) else {
             return Ok(None);
         };
+
         let Some(response) = self.bucket.get_object(&key).await? else {
             return Ok(None);
         };
@@ -257,6 +261,7 @@ impl Storage {
             ("STORAGE_BUCKET", bucket.clone()),
             ("STORAGE_PREFIX", folder),
         ];
+
         // AWS's libraries, such as boto3 since 1.36, add checksums that Google's storage and others refuse.
         let endpoint = endpoint.iter().flat_map(|endpoint| {
             [
@@ -271,6 +276,7 @@ impl Storage {
                 ),
             ]
         });
+
         variables
             .into_iter()
             .chain(endpoint)

@@ -179,6 +179,7 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
             async move { (key, written, reading.await) }
         });
         let mut reads = stream::iter(reads).buffer_unordered(CONCURRENT_READS);
+
         while let Some((key, written, value)) = reads.next().await {
             let value = match value {
                 Err(error @ Error::Corrupt { .. }) => {
@@ -187,6 +188,7 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
                 }
                 value => value?,
             };
+
             self.store_value(&key, value, started);
             if now.duration_since(written) > UNIQUE_TIME_AGE
                 && let Some(entry) = self.0.lock().present.get_mut(&key)
@@ -220,6 +222,7 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
             .absent
             .values_mut()
             .for_each(|at| *at = started.max(*at));
+
         let mut changed = Vec::new();
         for (key, written) in listed {
             let cached = previous.remove_entry(key);
@@ -238,6 +241,7 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
                 (key, CachedValue { at, ..entry })
             }));
         }
+
         for (key, entry) in previous {
             // Values read after the list was requested are newer than the list.
             if entry.at > started {
@@ -279,6 +283,7 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
                 entries.record_absent(key.clone(), at);
             }
         }
+
         value
     }
 }

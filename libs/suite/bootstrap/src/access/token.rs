@@ -26,6 +26,7 @@ pub fn issue_token(
     let secret = hex::encode(rand::random::<[u8; SECRET_BYTES]>());
     let value = Secret::from(format!("mrt_{id}_{secret}"));
     let scopes = scopes.into_iter().collect();
+
     (
         Token {
             id,

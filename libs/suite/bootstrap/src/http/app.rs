@@ -87,6 +87,7 @@ impl App {
         let (router, mut api) = routes.split_for_parts();
         docs::add_metadata(&mut api);
         add_error_bodies(&mut api);
+
         let Self {
             guard,
             bodies,
@@ -96,6 +97,7 @@ impl App {
         let router = router.merge(docs::create_routes(api, documented_routes));
         let router =
             router.fallback(|| async { HttpError::not_found("no such path; /docs lists all") });
+
         let access = Some(context.access.clone());
         add_limits(
             router.merge(probe_routes(context.into(), has_private_metrics)),
@@ -163,12 +165,14 @@ async fn report_readiness(State(process): State<Arc<ProcessContext>>) -> Respons
     if process.stopping.is_cancelled() {
         missing.insert("process", "the process is stopping".to_owned());
     }
+
     let ready = missing.is_empty();
     let status = if ready {
         StatusCode::OK
     } else {
         StatusCode::SERVICE_UNAVAILABLE
     };
+
     missing.extend(tolerated);
     let mut body = json!({ "service": process.service, "ready": ready, "not_ready": missing });
     if !refusing.is_empty() {
@@ -178,5 +182,6 @@ async fn report_readiness(State(process): State<Arc<ProcessContext>>) -> Respons
     if !details.is_empty() {
         body["details"] = json!(details);
     }
+
     (status, Json(body)).into_response()
 }

@@ -173,6 +173,7 @@ impl HttpBody for LimitedBody {
             if polled.is_pending() && self.poll_timeout(context) {
                 return Poll::Ready(Some(Err(axum::Error::new(BodyError::TooSlow))));
             }
+
             let Some(frame) = ready!(polled) else {
                 return Poll::Ready(self.size_error());
             };
@@ -180,6 +181,7 @@ impl HttpBody for LimitedBody {
                 Ok(frame) => frame,
                 Err(error) => return Poll::Ready(Some(Err(error))),
             };
+
             match self.count_bytes(frame.data_ref().map_or(0, Bytes::len)) {
                 Ok(true) => return Poll::Ready(Some(Ok(frame))),
                 Ok(false) => {}

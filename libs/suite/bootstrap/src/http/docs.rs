@@ -65,6 +65,7 @@ pub(super) fn add_metadata(api: &mut OpenApi) {
                        Contests: cast votes and scores, read standings, logs and audits.";
     info.description = Some(description.into());
     api.info = info;
+
     let bearer = SecurityScheme::Http(
         HttpBuilder::new()
             .scheme(HttpAuthScheme::Bearer)
@@ -81,6 +82,7 @@ pub(super) fn add_metadata(api: &mut OpenApi) {
         .security_schemes
         .insert("bearer".to_owned(), bearer.into());
     api.components = Some(components);
+
     let none = SecurityRequirement::default();
     api.security = Some(vec![
         SecurityRequirement::new("bearer", Vec::<String>::new()),

@@ -122,6 +122,7 @@ impl IntoResponse for HttpError {
             id,
             errors,
         };
+
         let mut response = (status, Json(body)).into_response();
         let headers = response.headers_mut();
         headers.insert(
@@ -140,6 +141,7 @@ impl IntoResponse for HttpError {
                 HeaderValue::from_static("Bearer realm=\"marea\""),
             );
         }
+
         response
     }
 }

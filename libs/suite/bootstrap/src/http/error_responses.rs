@@ -79,6 +79,7 @@ pub fn add_error_bodies(api: &mut OpenApi) {
             .into_iter()
             .flatten()
     });
+
     let mut is_used = false;
     for (status, response) in operations.flat_map(|operation| &mut operation.responses.responses) {
         if let RefOr::T(response) = response
@@ -92,6 +93,7 @@ pub fn add_error_bodies(api: &mut OpenApi) {
             is_used = true;
         }
     }
+
     if is_used {
         let mut schemas = vec![(
             ProblemDetails::name().into_owned(),

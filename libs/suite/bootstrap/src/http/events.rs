@@ -33,6 +33,7 @@ where
         };
         Some((Ok::<_, Infallible>(next), events))
     });
+
     let headers = [
         ("content-type", "text/event-stream"),
         ("cache-control", "no-cache"),

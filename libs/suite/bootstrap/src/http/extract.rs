@@ -86,10 +86,12 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Json<T> {
                 detail,
             ));
         }
+
         let body = read_body(request).await?;
         if body.len() > MAX_JSON_BYTES {
             return Err(too_large(MAX_JSON_BYTES));
         }
+
         let mut reader = serde_json::Deserializer::from_slice(&body);
         let value = serde_path_to_error::deserialize(&mut reader).map_err(|e| {
             let problem =
@@ -189,6 +191,7 @@ fn explain_number(message: String) -> String {
             "expected true or false",
         ),
     ];
+
     known.iter().fold(message, |message, (said, meant)| {
         message.replace(said, meant)
     })

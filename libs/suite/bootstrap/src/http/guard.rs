@@ -52,6 +52,7 @@ impl Guard {
         {
             return Ok(());
         }
+
         let host = request_host(uri, headers);
         if !self.any_host && !host.as_ref().is_some_and(|h| is_loopback(h.host())) {
             return Err(forbidden(
@@ -59,6 +60,7 @@ impl Guard {
                 "without tokens, only requests to localhost or a loopback address are allowed",
             ));
         }
+
         let Some(origin) = headers.get(header::ORIGIN) else {
             return Ok(());
         };
@@ -68,6 +70,7 @@ impl Guard {
         if same || is_allowed(origin) {
             return Ok(());
         }
+
         Err(forbidden(
             "foreign-origin",
             "without tokens, other web pages are refused; `--cors-origin` allows one only to read contests and to cast ballots",

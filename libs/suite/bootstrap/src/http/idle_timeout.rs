@@ -58,6 +58,7 @@ impl<T> IdleTimeout<T> {
             self.last_progress = Instant::now();
             return polled;
         }
+
         // Moves the timer only when it fires. That is cheaper than at every read and write, because on most connections
         // it never fires.
         while self.timer.as_mut().poll(context).is_ready() {

@@ -46,12 +46,14 @@ pub(crate) async fn handle_request(
     let origin = state
         .find_allowed_origin(request.headers(), request.uri().path())
         .cloned();
+
     let span = create_span(&method, path, request.headers());
     let handled = AssertUnwindSafe(state.answer_request(request, next))
         .catch_unwind()
         .instrument(span.clone())
         .await;
     let mut response = handled.unwrap_or_else(|_| panic_response(path));
+
     state.allow_reading(origin, response.headers_mut());
     response.headers_mut().insert(
         header::X_CONTENT_TYPE_OPTIONS,
@@ -60,6 +62,7 @@ pub(crate) async fn handle_request(
     response
         .headers_mut()
         .insert(VERSION_HEADER, HeaderValue::from_static(VERSION));
+
     // Only for traces: no line is logged in this span afterwards, and recording the status for logs would cost more
     // than the rest of this function.
     if telemetry::sends_traces() {
@@ -81,6 +84,7 @@ impl MiddlewareState {
         if let Some(preflight) = self.answer_preflight(&head) {
             return preflight;
         }
+
         let length = content_length(&head.headers);
         if length > self.bodies.bytes {
             return too_large(self.bodies.bytes).into_response();
@@ -89,6 +93,7 @@ impl MiddlewareState {
             return HttpError::unavailable("too many requests with large bodies; try again")
                 .into_response();
         }
+
         let memory = RequestMemory::new(&self.in_flight);
         if let Some(access) = &self.access {
             head.extensions.insert(access.clone());
@@ -122,6 +127,7 @@ impl MiddlewareState {
             && self
                 .find_allowed_origin(&head.headers, head.uri.path())
                 .is_some();
+
         preflight.then(|| {
             let headers: [(HeaderName, &str); 3] = [
                 (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD"),

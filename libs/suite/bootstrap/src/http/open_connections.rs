@@ -101,6 +101,7 @@ impl OpenConnections {
                 },
             }
         };
+
         while self.running.len() >= self.capacity.max(1) {
             self.close_silent_connections();
             if let Ok(Some(ended)) = timeout(SEARCH_PAUSE, self.running.join_next_with_id()).await {
@@ -156,6 +157,7 @@ impl OpenConnections {
             return;
         }
         self.next_search = now + SEARCH_PAUSE;
+
         let all = self
             .kept
             .iter()
@@ -164,6 +166,7 @@ impl OpenConnections {
             .filter(|(_, since, _)| *since + MIN_SILENCE <= now)
             .collect();
         silent.sort_unstable_by_key(|(has_requests, since, _)| (*has_requests, *since));
+
         let Some(&(have_requests, ..)) = silent.first() else {
             return;
         };

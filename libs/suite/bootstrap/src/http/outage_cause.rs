@@ -43,6 +43,7 @@ where
             let Some(cause) = cause else {
                 return Ok::<_, Infallible>(response);
             };
+
             // Boxed, because the future of every request has the size of its largest case.
             Ok(Box::pin(add_cause(response, cause)).await)
         }

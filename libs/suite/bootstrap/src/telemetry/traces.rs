@@ -60,6 +60,7 @@ impl ExportPlan {
                 false
             }
         };
+
         let exporters = variable("OTEL_TRACES_EXPORTER").unwrap_or_default();
         let mut exporters: Vec<&str> = exporters
             .split(',')
@@ -75,6 +76,7 @@ impl ExportPlan {
             }
             known
         });
+
         let endpoints = [
             "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
             "OTEL_EXPORTER_OTLP_ENDPOINT",
@@ -91,6 +93,7 @@ impl ExportPlan {
         } else {
             is_wanted.then_some(Destination::Standard)
         };
+
         Self {
             destination,
             warnings,
@@ -105,6 +108,7 @@ impl ExportPlan {
         let Some(destination) = self.destination else {
             return Ok(None);
         };
+
         let exporter = SpanExporter::builder()
             .with_http()
             .with_timeout(EXPORT_TIMEOUT);
@@ -116,6 +120,7 @@ impl ExportPlan {
         let exporter = exporter
             .build()
             .map_err(|error| ConfigError(format!("{origin}: {error}")))?;
+
         let processor = BatchSpanProcessor::builder(exporter, runtime::Tokio).build();
         Ok(Some(
             SdkTracerProvider::builder()
@@ -146,6 +151,7 @@ pub(super) fn describe_process(
         Some(KeyValue::new(key.trim().to_owned(), value))
     });
     let name = variable("OTEL_SERVICE_NAME").map(|name| KeyValue::new(SERVICE_NAME, name));
+
     Resource::builder()
         .with_attributes(own)
         .with_attributes(given)

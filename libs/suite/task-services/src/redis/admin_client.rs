@@ -29,6 +29,7 @@ impl AdminClient {
             servers,
             login,
         } = Endpoint::parse(url)?;
+
         // The addresses that tasks get name no database, so their keys are in the first one.
         let login = Login {
             database: None,
@@ -36,6 +37,7 @@ impl AdminClient {
         };
         let connector = DirectConnector::with_certificates(login, tls, certificates)
             .map_err(|error| error.to_string())?;
+
         Ok(Self {
             clustered,
             tls,
@@ -84,6 +86,7 @@ impl AdminClient {
         let first = nodes
             .first()
             .ok_or_else(|| failed("the cluster has no working server"))?;
+
         let mut answer = first.send(command, false).await;
         for _ in 0..MAX_REDIRECTS {
             let Some((address, error)) = answer
@@ -96,6 +99,7 @@ impl AdminClient {
             let asking = error.refusal() == Some(ServerErrorKind::Ask);
             answer = self.connect(address, true).send(command, asking).await;
         }
+
         from_redis_value(answer.map_err(failed)?).map_err(failed)
     }
 

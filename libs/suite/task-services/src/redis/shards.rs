@@ -38,6 +38,7 @@ pub(super) fn parse_shards(
                 working.push(parse_member(&mut node, tls, queried)?);
             }
         }
+
         if !slots.is_empty() && !working.iter().any(|member| member.is_master) {
             return Err(format!(
                 "no working master serves the hash slots from {}",

@@ -51,6 +51,7 @@ pub(super) async fn set_user(
         // close.
         delete_user(node, task).await?;
     }
+
     let mut command = cmd("ACL");
     // One command, so that the user never lacks a rule.
     command

@@ -114,6 +114,7 @@ impl Bucket {
                 xml::encode_deletion(keys).into(),
             )
             .await?;
+
         // Google may refuse the request for many keys.
         if matches!(
             response.status(),
@@ -121,6 +122,7 @@ impl Bucket {
         ) {
             return self.delete_each(keys).await;
         }
+
         let body = Answer::read(response)
             .await?
             .accept(&[])?
@@ -159,6 +161,7 @@ impl Bucket {
                     uploads[0].key
                 )));
             }
+
             for upload in &uploads {
                 let query = [("uploadId", upload.upload_id.as_str())];
                 let response = self
@@ -214,6 +217,7 @@ impl Bucket {
                 .header(CONTENT_TYPE, "application/xml")
                 .header("content-md5", digest);
         }
+
         self.client
             .send("s3", &self.region, request.body(body).map_err(failed)?)
             .await

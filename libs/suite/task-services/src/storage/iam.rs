@@ -96,6 +96,7 @@ impl Iam {
             &["EntityAlreadyExists"],
         )
         .await?;
+
         self.call(
             "PutUserPolicy",
             name,

@@ -49,6 +49,7 @@ impl Location {
             "s3:AbortMultipartUpload",
             "s3:ListMultipartUploadParts",
         ];
+
         let mut policy = json!({
             "Version": "2012-10-17",
             "Statement": [
@@ -63,6 +64,7 @@ impl Location {
                 { "Effect": "Allow", "Action": "s3:GetBucketLocation", "Resource": bucket },
             ],
         });
+
         if let Some(statements) = policy["Statement"].as_array_mut() {
             let files = readable.map(|folder| format!("{bucket}/{}*", self.folder(folder)));
             statements.extend(files.map(

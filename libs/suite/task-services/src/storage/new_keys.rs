@@ -87,6 +87,7 @@ impl NewKeys {
                 }
             }
         }
+
         Ok(())
     }
 

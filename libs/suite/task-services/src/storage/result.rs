@@ -58,6 +58,7 @@ impl TaskResult {
             .or(header)
             .unwrap_or("application/octet-stream")
             .to_owned();
+
         let bytes = response.content_length();
         let content = response
             .bytes_stream()

@@ -51,6 +51,7 @@ pub fn create_autoscalers(
         {
             continue;
         }
+
         report.enter_file(&files::displayed_name(&files[worker.file].name));
         report.enter_object(worker.kind.kind, worker.name());
         if let Some(settings) = find_settings(worker, &values[i], objects, context.tenant, report) {
@@ -62,6 +63,7 @@ pub fn create_autoscalers(
             autoscalers.push(create_manifest(worker, &name, &settings, context));
         }
     }
+
     report.leave_object();
     autoscalers
 }
@@ -116,6 +118,7 @@ fn find_settings(
     if opted_out || objects.iter().any(|o| is_autoscaler_of(o, worker, tenant)) {
         return None;
     }
+
     let settings = read_settings(worker, tenant, report)?;
     if !has_cpu_requests(value) {
         let spec = worker.pod_spec()?;
@@ -143,11 +146,13 @@ fn read_settings(
             .saturating_mul(DEFAULT_MAX_FACTOR)
             .min(tenant.max_replicas)
     });
+
     let spec = root.get_or_absent("spec");
     let min_field = metadata_entry(worker, "annotations", MIN_REPLICAS)
         .or(replicas)
         .unwrap_or_else(|| spec.clone());
     let max_field = metadata_entry(worker, "annotations", MAX_REPLICAS);
+
     if min_replicas == 0 {
         let message = "no autoscaler was added: Kubernetes does not scale from replicas: 0; set marea.dev/min-replicas";
         report.warn(&min_field, "no_autoscaler", message);
@@ -183,6 +188,7 @@ fn read_settings(
         }
         return None;
     }
+
     Some(AutoscalerSettings {
         min_replicas,
         max_replicas,
@@ -254,6 +260,7 @@ fn create_manifest(
         .into_iter()
         .map(|(k, v)| (k.to_owned(), Value::from(v)));
     let target = json!({"type": "Utilization", "averageUtilization": settings.cpu_percent});
+
     json!({
         "apiVersion": "autoscaling/v2",
         "kind": "HorizontalPodAutoscaler",

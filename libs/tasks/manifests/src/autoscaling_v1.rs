@@ -31,10 +31,12 @@ pub fn convert(mut object: YamlNode, report: &mut Report) -> Option<YamlNode> {
     if report.error_count() > errors_before {
         return None;
     }
+
     let (metrics, behavior) = take_annotations(&mut object, report);
     if let Some(version) = object.entry_mut("apiVersion") {
         version.value.data = Data::String("autoscaling/v2".to_owned());
     }
+
     let spec = object.entry_mut("spec").map(|entry| &mut entry.value)?;
     let target = spec
         .remove("targetCPUUtilizationPercentage")
@@ -55,6 +57,7 @@ pub fn convert(mut object: YamlNode, report: &mut Report) -> Option<YamlNode> {
             },
         });
     }
+
     if let Some(behavior) = behavior {
         spec.push(behavior);
     }
@@ -104,6 +107,7 @@ fn take_annotations(
     STATUS_ANNOTATIONS
         .iter()
         .for_each(|key| drop(annotations.remove(key)));
+
     let mut take = |key: &str, name: &str, convert: fn(&Value) -> Value| {
         let entry = annotations.remove(key)?;
         let Ok(value) = serde_json::from_str::<Value>(entry.value.text().unwrap_or_default())
@@ -121,6 +125,7 @@ fn take_annotations(
             value: YamlNode::from_json(&convert(&value), entry.at),
         })
     };
+
     let metrics = take(METRICS_ANNOTATION, "metrics", |all| {
         all.as_array()
             .into_iter()
@@ -147,6 +152,7 @@ fn convert_metric(old: &Value) -> Value {
             ("selector", &source[selector]),
         ])
     };
+
     let new = match key.as_str() {
         "resource" | "containerResource" => {
             let target = match &source["targetAverageUtilization"] {
@@ -181,6 +187,7 @@ fn convert_metric(old: &Value) -> Value {
         }
         _ => source.clone(),
     };
+
     json!({"type": kind, key: new})
 }
 

@@ -13,6 +13,7 @@ pub fn remove_byte_order_marks(text: &str) -> Cow<'_, str> {
     if !text.contains(BYTE_ORDER_MARK) {
         return Cow::Borrowed(text);
     }
+
     let mut kept = String::with_capacity(text.len());
     // True while only comments, blank lines and directives have followed the last document.
     let mut before_content = true;
@@ -30,6 +31,7 @@ pub fn remove_byte_order_marks(text: &str) -> Cow<'_, str> {
             None => before_content && is_prefix(rest),
         };
     }
+
     Cow::Owned(kept)
 }
 

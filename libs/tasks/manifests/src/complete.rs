@@ -95,6 +95,7 @@ impl RenderContext<'_> {
             annotations.retain(|key, _| !is_dropped_annotation(key));
         }
         self.add_labels(metadata);
+
         remove_placeholders(object, &mut value);
         if let Some(path) = object.kind.template {
             let template = path.iter().fold(&mut value, |v, key| &mut v[*key]);
@@ -107,6 +108,7 @@ impl RenderContext<'_> {
             {
                 template["metadata"]["labels"][annotations::SERVES] = object.name().into();
             }
+
             if self.defaults == Defaults::Add {
                 self.add_credentials(object, template, added);
                 // The cluster's administrator gets exactly the pods that it asks for.
@@ -115,6 +117,7 @@ impl RenderContext<'_> {
                 }
             }
         }
+
         value
     }
 
@@ -151,6 +154,7 @@ impl RenderContext<'_> {
         if !requested.is_empty() {
             added.add_shared(&format!("requests of {requested}"), &object_name);
         }
+
         // `serviceAccount` is the deprecated name of the same field.
         let has_account = ["serviceAccountName", "serviceAccount"].iter().any(|key| {
             spec.get(*key)
@@ -161,6 +165,7 @@ impl RenderContext<'_> {
             spec.insert("automountServiceAccountToken".into(), false.into());
             added.add_shared("automountServiceAccountToken: false", &object_name);
         }
+
         if self.tenant.policy == Policy::Restricted
             && let Some(pod) = Pod::of(object)
         {
@@ -178,6 +183,7 @@ impl RenderContext<'_> {
         let wanted = wanted
             .into_iter()
             .filter(|(name, amount)| !amount.is_empty() && !has_resource(&pod_resources, name));
+
         let mut added = Vec::new();
         for (name, amount) in wanted {
             let mut is_added = false;
@@ -195,6 +201,7 @@ impl RenderContext<'_> {
                 added.push(format!("{amount} {label}"));
             }
         }
+
         for container in containers_mut(spec) {
             if container
                 .get("resources")
@@ -204,6 +211,7 @@ impl RenderContext<'_> {
                 container.remove("resources");
             }
         }
+
         added.join(", ")
     }
 }
@@ -290,6 +298,7 @@ fn add_restricted_settings(
         report.warn(&pod.spec.absent("securityContext"), "defaulted", message);
         added.add_shared("runAsNonRoot: true", object_name);
     }
+
     if missing.seccomp {
         get_or_insert_map(spec, "securityContext")
             .insert("seccompProfile".into(), json!({"type": "RuntimeDefault"}));
@@ -302,6 +311,7 @@ fn add_restricted_settings(
         );
         added.add_shared("seccompProfile: RuntimeDefault", object_name);
     }
+
     let mut i = 0;
     // Same order as `Pod::containers`.
     for list in ["initContainers", "containers", "ephemeralContainers"] {
@@ -315,6 +325,7 @@ fn add_restricted_settings(
             i += 1;
         }
     }
+
     if missing
         .escalation
         .iter()
@@ -335,6 +346,7 @@ fn restrict_container(
     if !missing.escalation[i] && !missing.drop_all[i] {
         return;
     }
+
     let context = get_or_insert_map(container, "securityContext");
     let field = &pod.containers[i];
     if missing.escalation[i] {
@@ -346,6 +358,7 @@ fn restrict_container(
             message,
         );
     }
+
     if missing.drop_all[i] {
         get_or_insert_map(context, "capabilities").insert("drop".into(), json!(["ALL"]));
         let message = "added capabilities: {drop: [ALL]} (policy restricted): to listen on ports below 1024, add NET_BIND_SERVICE";

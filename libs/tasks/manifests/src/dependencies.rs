@@ -42,11 +42,13 @@ pub fn check_dependencies(
     for (i, key) in keys.enumerate() {
         indexes.insert(key, Some(i));
     }
+
     let mut dependencies = Vec::with_capacity(objects.len());
     for object in objects {
         object.enter(files, report);
         dependencies.push(find_dependencies(object, &indexes, tenant, report));
     }
+
     let mut visited = vec![false; objects.len()];
     for start in 0..objects.len() {
         if let Some(cycle) = find_cycle(start, &dependencies, &mut vec![], &mut visited) {
@@ -67,6 +69,7 @@ fn find_dependencies(
     let Some(field) = object.annotation(DEPENDS_ON) else {
         return BTreeSet::new();
     };
+
     let namespace = object.namespace(tenant);
     let mut found = BTreeSet::new();
     let mut missing = vec![];
@@ -81,6 +84,7 @@ fn find_dependencies(
             None => missing.push(format!("{kind}/{name}")),
         }
     }
+
     if let Some(first) = missing.first() {
         let advice = match suggest_object(first, object, namespace, indexes) {
             Some(near) => format!("did you mean {near}?"),
@@ -95,6 +99,7 @@ fn find_dependencies(
             format!("the task has no such object in the namespace {namespace}: {names}; {advice}");
         report.error(&field, "unknown_dependency", message);
     }
+
     found
 }
 
@@ -145,6 +150,7 @@ fn report_cycle(cycle: &[&Object], report: &mut Report) {
     let Some(field) = cycle[0].annotation(DEPENDS_ON) else {
         return;
     };
+
     let names = cycle
         .iter()
         .map(|object| object.kind_and_name())

@@ -51,6 +51,7 @@ fn write_map(text: &mut String, map: &Map<String, Value>, indent: usize, first_k
         }
         write_string(text, key, None);
         text.push(':');
+
         match value {
             Value::Object(inner) if !inner.is_empty() && indent < MAX_INDENT => {
                 text.push('\n');
@@ -154,6 +155,7 @@ fn write_quoted(text: &mut String, value: &str, indent: Option<usize>) {
             c if u32::from(c) <= 0xffff => text.push_str(&format!("\\u{:04x}", u32::from(c))),
             c => text.push_str(&format!("\\U{:08x}", u32::from(c))),
         }
+
         if let (Some(indent), '\n', Some(next)) = (indent, c, characters.peek()) {
             // A trailing backslash excludes the line break and the next line's indentation from the text.
             text.push_str("\\\n");

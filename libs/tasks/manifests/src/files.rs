@@ -62,6 +62,7 @@ pub fn check_files<'f>(
         report.push(Position::default(), Problem::error("too_large", message));
         return vec![];
     }
+
     let mut seen = std::collections::HashSet::new();
     let mut valid = Vec::new();
     for (i, file) in files.iter().enumerate() {
@@ -81,6 +82,7 @@ pub fn check_files<'f>(
             None => valid.push((i, file)),
         }
     }
+
     valid
 }
 
@@ -141,6 +143,7 @@ fn find_name_fault(name: &str) -> Option<String> {
             "the file name has {bytes} bytes, the limit is {limit}; shorten it"
         ));
     }
+
     let shown = displayed_name(name);
     if let Some(unseen) = text::find_disguise(name) {
         let code = u32::from(unseen);
@@ -158,6 +161,7 @@ fn find_name_fault(name: &str) -> Option<String> {
             "the file name `{shown}` begins with `/`; use a path relative to the submitted folder"
         ));
     }
+
     let wrong_part = if name.split('/').any(|part| matches!(part, "." | "..")) {
         "`.` or `..`"
     } else if name.split('/').any(str::is_empty) {

@@ -51,6 +51,7 @@ pub fn list_growth(earlier: &Rendered, next: &Rendered) -> Vec<String> {
             Some(format!("{kind}/{name} {reason}"))
         })
         .collect();
+
     let sums = sum_servers(earlier).into_iter().zip(sum_servers(next));
     let raised = sums.flat_map(|(old, new)| {
         [
@@ -65,6 +66,7 @@ pub fn list_growth(earlier: &Rendered, next: &Rendered) -> Vec<String> {
         .collect();
     raised.sort_unstable();
     raised.dedup();
+
     if !raised.is_empty() {
         found.push(format!(
             "its pods may request more {}",
@@ -116,6 +118,7 @@ fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'
     if !(runs_once || is_cron || is_extra && has_pod_field(spec)) {
         return None;
     }
+
     // A check belongs to the trial of each revision.
     let was_check = old.is_some_and(is_check);
     let Some(old) = old
@@ -134,6 +137,7 @@ fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'
     if is_cron && old["schedule"] != spec["schedule"] {
         return Some("has another schedule");
     }
+
     let [old, new] = [old, spec].map(sum_amounts);
     new.iter()
         .any(|(field, amount)| *amount > old.get(field).unwrap_or(&0.0) + TOLERANCE)
@@ -154,6 +158,7 @@ fn has_pod_field(value: &Value) -> bool {
 fn sum_amounts(spec: &Value) -> BTreeMap<String, f64> {
     let mut sums = BTreeMap::new();
     let mut pending = vec![(String::new(), spec, false)];
+
     while let Some((path, value, is_amount)) = pending.pop() {
         match value {
             Value::Array(items) => {
@@ -169,6 +174,7 @@ fn sum_amounts(spec: &Value) -> BTreeMap<String, f64> {
                     {
                         continue;
                     }
+
                     let names_amount = AMOUNT_FIELDS
                         .iter()
                         .any(|end| name.to_lowercase().ends_with(end));
@@ -230,6 +236,7 @@ fn list_replica_bounds(object: &Value) -> Vec<ReplicaBounds> {
         min: min.as_f64().unwrap_or_default(),
         max: max.as_f64().unwrap_or_default(),
     };
+
     let spec = &object["spec"];
     if let Some(workload) = spec.get("scaleTargetRef") {
         if object["kind"] != "ScaledObject" {
@@ -240,9 +247,11 @@ fn list_replica_bounds(object: &Value) -> Vec<ReplicaBounds> {
             .unwrap_or(KEDA_MAX_REPLICAS);
         return vec![read(workload, &spec["minReplicaCount"], &max.into())];
     }
+
     if object["metadata"]["labels"][SCALING_RULES].is_null() {
         return vec![];
     }
+
     let files = object["data"].as_object();
     let mut bounds = vec![];
     for (name, text) in files.into_iter().flatten() {

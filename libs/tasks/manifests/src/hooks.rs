@@ -55,6 +55,7 @@ pub fn find_unused_hook(
     if hook.phase(Occasion::Install).is_some() || hook.phase(Occasion::Upgrade).is_some() {
         return None;
     }
+
     let object = identify_object(&root, tenant);
     report.enter_object(&object.kind, &object.name);
     let reason = hook.describe_unknown(report).unwrap_or_else(|| {
@@ -100,12 +101,14 @@ pub fn take_other_hooks(
              apply it, add pre-upgrade or post-upgrade"
         }
     };
+
     let mut left_out = Vec::new();
     objects.retain(|object| {
         let root = object.root();
         let Some(hook) = Hook::of(&root).filter(|hook| hook.phase(occasion).is_none()) else {
             return true;
         };
+
         object.enter(files, report);
         report.warn(&hook.field, LEFT_OUT, message);
         warnings::warn_unused_events(&hook, report);

@@ -48,6 +48,7 @@ pub fn replace_images(
                 container["image"] = image.into();
             }
         }
+
         if has_changed {
             file.content = objects
                 .iter()
@@ -56,6 +57,7 @@ pub fn replace_images(
                 .join("---\n");
         }
     }
+
     let advice = "no container matches these images; use the same repositories, or the same names of objects and containers";
     if has_match {
         Ok(files)
@@ -81,6 +83,7 @@ pub fn choose_image<'a>(
     let Some(best) = offered.iter().filter_map(rank).max() else {
         return Ok(None);
     };
+
     let images: BTreeSet<_> = offered
         .iter()
         .filter(|other| rank(other) == Some(best))

@@ -144,6 +144,7 @@ fn refuse_version(api_version: &str, served: &AllowedKind) -> KindDecision {
         (Kind::PodDisruptionBudget, true) => "; an empty selector now selects every pod",
         _ => "",
     };
+
     let kind = served.kind;
     let message = if is_deprecated {
         format!(

@@ -179,10 +179,12 @@ pub fn render_revision(
     let mut report = Report::default();
     let (mut objects, mut left_out) = read_objects(files, tenant, &mut report);
     scaling_rules::insert_task_id(&mut objects, task);
+
     // An object that could not be read may be the one that another object depends on, so it must not count as missing.
     let is_complete = report.error_count() == 0;
     // Includes the hooks of the other occasion, so that their errors show before the first upgrade.
     check_objects(files, &objects, tenant, defaults, &mut report);
+
     let occasion = hooks::choose_occasion(&objects, occasion);
     left_out.extend(hooks::take_other_hooks(
         files,
@@ -196,6 +198,7 @@ pub fn render_revision(
         hooks::warn_unused_annotations(object, &mut report);
     }
     hooks::repeat_in_later_phases(&mut objects, occasion);
+
     report_duplicates(files, &objects, tenant, &mut report);
     node_ports::check_node_ports(files, &objects, &mut report);
     if is_complete {
@@ -203,6 +206,7 @@ pub fn render_revision(
         needs::warn_unused_needs(files, &objects, &mut report);
         service_selectors::warn_misspelled_selectors(files, &objects, tenant, &mut report);
     }
+
     let rendered = (report.error_count() == 0).then(|| {
         let context = RenderContext {
             tenant,
@@ -219,6 +223,7 @@ pub fn render_revision(
     } else {
         None
     };
+
     Rendering {
         problems: report.finish(),
         rendered,
@@ -401,6 +406,7 @@ fn complete_objects(
         object.enter(files, report);
         values.push(context.complete(object, &mut added, report));
     }
+
     // Searched in any case, because the search reports rules that cannot be read.
     let scaled = scaling_rules::find_scaled_workloads(files, objects, context.tenant, report);
     let hpas = if context.defaults == Defaults::Add {
@@ -420,6 +426,7 @@ fn complete_objects(
         vec![]
     };
     rollout_rules::check_rollouts(files, objects, &values, report);
+
     let own = objects
         .iter()
         .zip(values)
@@ -435,6 +442,7 @@ fn complete_objects(
         document: 0,
         line: 0,
     });
+
     let tenant = context.tenant;
     let extra_kinds = list_extra_kinds(objects);
     Rendered {
@@ -458,6 +466,7 @@ fn list_extra_kinds(objects: &[Object]) -> Vec<ExtraKind> {
         .map(|object| object.kind)
         .filter(|kind| kind.is_extra)
         .collect();
+
     kinds
         .into_iter()
         .filter_map(|kind| {

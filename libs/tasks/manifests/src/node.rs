@@ -93,6 +93,7 @@ impl YamlNode {
                     .collect(),
             ),
         };
+
         Self { data, at }
     }
 

@@ -18,6 +18,7 @@ pub fn check_node_ports(files: &[SourceFile], objects: &[Object], report: &mut R
         let Some(spec) = service.root().get("spec") else {
             continue;
         };
+
         let ports = spec
             .list("ports")
             .into_iter()
@@ -27,6 +28,7 @@ pub fn check_node_ports(files: &[SourceFile], objects: &[Object], report: &mut R
             let Some(number) = field.int().filter(|number| *number != 0) else {
                 continue;
             };
+
             let protocol = protocol.unwrap_or("TCP");
             let earlier = uses.entry(number).or_default();
             match earlier

@@ -124,6 +124,7 @@ fn collect_items(node: YamlNode, items: &mut Vec<YamlNode>, report: &mut Report)
     if !is_list(&node) {
         return items.push(node);
     }
+
     let inherited = inheritable_entries(&node);
     let Data::Map(entries) = node.data else {
         return;
@@ -233,6 +234,7 @@ fn check_kind(
         report.push(node.at, Problem::error("not_an_object", message));
         return None;
     }
+
     let kind = require_text(&root, "kind", report);
     report.enter_object(kind.unwrap_or("object"), object_name(node));
     let api_version = require_text(&root, "apiVersion", report);
@@ -291,6 +293,7 @@ fn check_namespace(root: &Field<'_>, tenant: &Tenant, report: &mut Report) {
     let field = root
         .get_path(&["metadata", "name"])
         .unwrap_or_else(|| root.absent("metadata"));
+
     if name.is_empty() {
         report.error(&field, "missing_field", "a Namespace needs metadata.name");
     } else if tenant.owns_namespace(name) {

@@ -127,6 +127,7 @@ fn read_object<'r>(
         line: rendered.line,
         column: 0,
     };
+
     let kind = match kinds::decide_kind(text("apiVersion"), text("kind"), tenant) {
         KindDecision::Allowed(kind) => kind,
         KindDecision::Refused(code, message) => {
@@ -141,6 +142,7 @@ fn read_object<'r>(
         // Only a revision with `cluster_wide` has one, and is refused for that.
         KindDecision::Namespace => return None,
     };
+
     Some((
         Object {
             kind,
@@ -174,5 +176,6 @@ fn read_node(value: &Value, at: Position) -> YamlNode {
             )
         }
     };
+
     YamlNode { data, at }
 }

@@ -90,6 +90,7 @@ impl Report {
         if is_repeated {
             return;
         }
+
         if problem.is_error() {
             self.error_count += 1;
         }
@@ -97,6 +98,7 @@ impl Report {
             self.unlisted += 1;
             return;
         }
+
         problem.file.clone_from(&self.file);
         problem.object.clone_from(&self.object);
         (problem.line, problem.column) = (at.line, at.column);

@@ -30,6 +30,7 @@ pub fn check_rollouts(
     let checks: Vec<&Value> = values.iter().filter(|value| is_check(value)).collect();
     let has_copies =
         !checks.is_empty() || values.iter().any(|value| read_strategy(value).is_some());
+
     for (object, value) in objects.iter().zip(values) {
         object.enter(files, report);
         if let Some(field) = object.annotation(ROLLOUT)
@@ -37,6 +38,7 @@ pub fn check_rollouts(
         {
             report.error(&field, ROLLOUT_NOT_POSSIBLE, describe_obstacle(&obstacle));
         }
+
         if has_copies
             && let Some(original) = object.name().strip_suffix(COPY_SUFFIX)
             && all
@@ -51,6 +53,7 @@ pub fn check_rollouts(
                 message,
             );
         }
+
         let is_canary = matches!(read_strategy(value), Some(RolloutStrategy::Canary { .. }));
         for key in [CANARY_FOR, CANARY_REPLICAS] {
             if !is_canary && let Some(field) = object.annotation(key) {
@@ -61,6 +64,7 @@ pub fn check_rollouts(
                 );
             }
         }
+
         if let Some(field) = object.annotation(OVERLAP_FOR)
             && read_strategy(value).is_none()
         {
@@ -70,6 +74,7 @@ pub fn check_rollouts(
                 format!("this has no effect without {ROLLOUT}"),
             );
         }
+
         if is_check(value) {
             if find_checked_workload(value, &all).is_none() {
                 let message = format!(
@@ -104,6 +109,7 @@ fn find_obstacle(object: &Object, workload: &Value, all: &[&Value]) -> Option<St
     let has_host_port = containers
         .flat_map(|container| list_items(&container["ports"]))
         .any(|port| port["hostPort"].as_i64() > Some(0));
+
     let causes = [
         (object.kind.id != Kind::Deployment, "it is not a Deployment"),
         (
@@ -120,6 +126,7 @@ fn find_obstacle(object: &Object, workload: &Value, all: &[&Value]) -> Option<St
             &format!("its name has more than {MAX_NAME_LENGTH} characters"),
         ),
     ];
+
     let own = causes
         .iter()
         .find(|(applies, _)| *applies)

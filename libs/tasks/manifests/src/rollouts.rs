@@ -91,6 +91,7 @@ pub fn find_checked_workload<'a>(check: &Value, all: &[&'a Value]) -> Option<&'a
     };
     let has_rollout = |workload: &Value| read_strategy(workload).is_some();
     let has_service = |workload: &Value| all.iter().any(|other| selects_workload(other, workload));
+
     let mut choices = all.to_vec();
     choices.retain(|other| read_kind(other).has_rollouts() && are_neighbours(check, other));
     for is_preferred in [
@@ -102,6 +103,7 @@ pub fn find_checked_workload<'a>(check: &Value, all: &[&'a Value]) -> Option<&'a
             choices.retain(|workload| is_preferred(workload));
         }
     }
+
     match choices[..] {
         [only] => Some(only),
         _ => None,

@@ -23,6 +23,7 @@ mod workload;
 pub fn check(object: &Object, report: &mut Report) {
     let root = object.root();
     metadata::check(object, report);
+
     match object.kind.id {
         Kind::ConfigMap => data::check_config_map(&root, report),
         Kind::CronJob => workload::check_cron_job(object, report),
@@ -127,6 +128,7 @@ fn check_unique(items: &[Field<'_>], key: &'static str, report: &mut Report) {
 /// Checks a port number or name in a probe, Service or NetworkPolicy.
 fn check_port(parent: &Field<'_>, key: &'static str, report: &mut Report) {
     let Some(field) = parent.get(key) else { return };
+
     match (field.int(), field.text()) {
         (Some(number), _) if !(1..=65_535).contains(&number) => {
             report.error(

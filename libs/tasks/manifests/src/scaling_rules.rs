@@ -76,6 +76,7 @@ pub fn find_scaled_workloads(
             }
         }
     }
+
     report.leave_object();
     found
 }
@@ -93,6 +94,7 @@ fn read_workloads(text: &str, namespace: &str) -> Result<Vec<ScaledWorkload>, Ve
     let roots = document::parse_documents(text, limits::MAX_BODY_BYTES)?;
     let mut reader = Reader::default();
     let mut found = Vec::new();
+
     for root in &roots {
         let Some(file) = reader.open_map(&YamlValue::root(root)) else {
             continue;
@@ -107,6 +109,7 @@ fn read_workloads(text: &str, namespace: &str) -> Result<Vec<ScaledWorkload>, Ve
                 .filter_map(|rule| read_workload(&mut reader, rule, namespace)),
         );
     }
+
     let problems = reader.into_problems();
     if problems.is_empty() {
         Ok(found)
@@ -126,6 +129,7 @@ fn read_workload(
     if rule.get("mode").and_then(|mode| reader.text(mode)) == Some("observe") {
         return None;
     }
+
     let workload = reader.open_map(rule.get("workload")?)?;
     let mut read = |key: &str| {
         workload

@@ -52,6 +52,7 @@ fn check_fields(field: &Field<'_>, type_schema: &'static TypeSchema, report: &mu
     if !matches!(field.node.data, Data::Map(_)) {
         return report_wrong_type(field, "a map of fields", report);
     }
+
     let mut misspelled = Vec::new();
     for (key, child) in field.entries() {
         match type_schema.fields.get(key) {
@@ -60,6 +61,7 @@ fn check_fields(field: &Field<'_>, type_schema: &'static TypeSchema, report: &mu
             Some(schema) => check_value(&child, schema, report),
         }
     }
+
     for key in &type_schema.required {
         // A misspelled field is reported already.
         let may_be_missing = misspelled.contains(&key.as_str()) || is_lenient(key, type_schema);
@@ -71,6 +73,7 @@ fn check_fields(field: &Field<'_>, type_schema: &'static TypeSchema, report: &mu
             );
         }
     }
+
     if let Some(union) = &type_schema.union {
         check_union(field, union, report);
     }
@@ -84,6 +87,7 @@ fn check_union(field: &Field<'_>, union: &'static Union, report: &mut Report) {
             field.get(key).filter(|child| child.text() != Some(""))?,
         ))
     });
+
     match (found.next(), found.next()) {
         (Some((first, _)), Some((key, second))) => {
             let message = format!("`{key}` and `{first}` exclude each other; keep one");
@@ -204,6 +208,7 @@ fn check_allowed_values(field: &Field<'_>, schema: &ValueSchema, report: &mut Re
     if is_unset || schema.values_allowed.is_empty() {
         return;
     }
+
     let values = || schema.values_allowed.iter().filter_map(|v| v.as_str());
     if !values().any(|v| v == text) {
         let shown = report.quote(text);
@@ -224,6 +229,7 @@ fn check_list(field: &Field<'_>, schema: &'static ValueSchema, report: &mut Repo
     let Some(items) = schema.items.as_deref() else {
         return;
     };
+
     for item in field.items() {
         if item.node.is_null() {
             report.error(
@@ -237,6 +243,7 @@ fn check_list(field: &Field<'_>, schema: &'static ValueSchema, report: &mut Repo
             check_allowed_values(&item, schema, report);
         }
     }
+
     if schema.list != Some(ListType::Atomic) {
         check_distinct_items(field, schema, items, report);
     }
@@ -280,6 +287,7 @@ fn check_distinct_items(
             }
             continue;
         };
+
         if seen.contains(&keys) {
             let at = schema
                 .keys

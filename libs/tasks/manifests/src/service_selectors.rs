@@ -24,6 +24,7 @@ pub fn warn_misspelled_selectors(
     if objects.len() > MAX_COMPARED_OBJECTS {
         return;
     }
+
     for service in objects
         .iter()
         .filter(|object| object.kind.id == Kind::Service)
@@ -37,6 +38,7 @@ pub fn warn_misspelled_selectors(
             .iter()
             .filter(|other| other.namespace(tenant) == service.namespace(tenant));
         let pods: Vec<Labels<'_>> = neighbours.filter_map(read_pod_labels).collect();
+
         let Some((field, meant)) = find_misspelled_label(&selector, &pods) else {
             continue;
         };
@@ -77,6 +79,7 @@ fn find_misspelled_label<'n>(
             .iter()
             .filter(|(key, field)| value(key) != field.text())
             .collect();
+
         match different.as_slice() {
             [] => return None,
             [(key, field)] => {
@@ -89,6 +92,7 @@ fn find_misspelled_label<'n>(
             _ => {}
         }
     }
+
     misspelled
 }
 

@@ -37,6 +37,7 @@ pub fn check(object: &Object, report: &mut Report) {
         | Kind::StatefulSet
         | Kind::Other => {}
     }
+
     if let Some(template) = object.template() {
         pod::check(&template, report);
     }
@@ -47,6 +48,7 @@ pub fn check(object: &Object, report: &mut Report) {
     {
         warn_storage(&template, report);
     }
+
     for job in [
         root.get("spec"),
         root.get_path(&["spec", "jobTemplate", "spec"]),

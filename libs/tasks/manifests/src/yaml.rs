@@ -136,6 +136,7 @@ impl Reader<'_, '_> {
                 Some(Ok((event, span))) => self.handle_event(event, &span, report),
                 Some(Err(error)) => Err(self.explain_error(&error)),
             };
+
             match step {
                 Ok(()) => {}
                 Err(Stop::File(at, problem)) => return report.push(at, *problem),
@@ -160,6 +161,7 @@ impl Reader<'_, '_> {
         if let Some((text, ScalarStyle::Plain { .. })) = event.scalar() {
             invisible::check_plain_scalar(text, span_start(span), report);
         }
+
         match event {
             Event::DocumentStart { .. } => self.builder.begin_document(span_start(span)),
             Event::DocumentEnd { .. } => {

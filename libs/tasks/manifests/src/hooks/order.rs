@@ -45,6 +45,7 @@ impl<'o> Step<'o> {
                 name: "",
             };
         }
+
         let number = |key: &str| object.annotation(key)?.text()?.parse::<i64>().ok();
         let hook = Hook::of(&object.root());
         let weight = hook.as_ref().and_then(|_| number(HELM_WEIGHT));
@@ -76,10 +77,12 @@ pub fn find_steps<'o>(
     if steps.iter().min() == steps.iter().max() {
         return steps;
     }
+
     let keys = objects
         .iter()
         .map(|object| (object.namespace(tenant), object.kind.kind, object.name()));
     let indexes = keys.zip(0_usize..).collect::<HashMap<_, _>>();
+
     for start in sort_indexes(&steps) {
         let step = steps[start];
         let mut unvisited = vec![start];
@@ -96,6 +99,7 @@ pub fn find_steps<'o>(
                 });
                 needed.extend(services.map(|(service, _)| ("Service", service.name())));
             }
+
             for (kind, name) in needed {
                 let mut places = locate_dependency(objects[i].namespace(tenant), kind).into_iter();
                 let found = places
@@ -108,6 +112,7 @@ pub fn find_steps<'o>(
             }
         }
     }
+
     steps
 }
 
@@ -268,6 +273,7 @@ fn collect_references<'v>(key: &str, value: &'v Value, found: &mut Vec<(&'v str,
         _ => None,
     };
     found.extend(reference.and_then(|(kind, name)| Some((kind, name.as_str()?))));
+
     match value {
         Value::Array(items) => items
             .iter()

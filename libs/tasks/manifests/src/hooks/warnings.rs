@@ -51,6 +51,7 @@ pub fn warn_unused_annotations(object: &Object, report: &mut Report) {
         } else {
             misplaced.extend(annotations);
         }
+
         for (key, field) in misplaced
             .into_iter()
             .filter(|(key, _)| KNOWN_KEYS.contains(key))
@@ -62,6 +63,7 @@ pub fn warn_unused_annotations(object: &Object, report: &mut Report) {
             );
         }
     }
+
     if let Some(hook) = hook {
         warn_unused_events(&hook, report);
     }
@@ -98,6 +100,7 @@ fn describe_unused(
     let text = field.text().unwrap_or_default();
     let replaced_by =
         |other: &str| format!("{key} has no effect, because the object also has {other}");
+
     match key {
         HELM_HOOK | ARGO_HOOK if split_list(text).next().is_none() => {
             Some(format!("{key} is empty; remove it"))
@@ -147,6 +150,7 @@ fn describe_unused_option(
         .filter(|(own, _)| *own == key)
         .map(|(_, option)| option);
     let keeping = keeping.collect::<Vec<_>>();
+
     let unused = split_list(text).find(|&option| {
         let has_effect = keeping
             .iter()
@@ -155,6 +159,7 @@ fn describe_unused_option(
         let runs_job = is_recreated_job(object) && RECREATE_OPTIONS.contains(&option);
         !has_effect && !runs_job
     })?;
+
     Some(format!(
         "{} has no effect in Marea, which follows only `{}`",
         report.quote(unused),

@@ -158,6 +158,7 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
     if !KNOWN_KEYS.contains(&key) {
         return refuse_key(key, "annotation", field, report);
     }
+
     let text = field.text().unwrap_or_default();
     let number = text.parse::<u32>().unwrap_or(0);
     let expected = match key {
@@ -214,6 +215,7 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
             format!("invalid value of {key}: expected {expected}"),
         );
     }
+
     let is_unused = match key {
         WAIT if kind.id == Kind::Pod => text == "started",
         WAIT => kind.id != Kind::Job && !kind.is_extra,

@@ -70,6 +70,7 @@ fn check_host_namespaces(pod: &Pod<'_>, report: &mut Report) {
             );
         }
     }
+
     for field in pod
         .fields_in_contexts(&["windowsOptions", "hostProcess"])
         .filter(|f| f.bool() == Some(true))
@@ -101,6 +102,7 @@ fn check_privileges(container: &Field<'_>, report: &mut Report) {
     let Some(context) = container.get("securityContext") else {
         return;
     };
+
     if let Some(field) = context.get("privileged").filter(|f| f.bool() == Some(true)) {
         forbid_baseline(
             &field,
@@ -108,6 +110,7 @@ fn check_privileges(container: &Field<'_>, report: &mut Report) {
             report,
         );
     }
+
     let added = context.get_path(&["capabilities", "add"]);
     for field in added
         .iter()
@@ -143,6 +146,7 @@ fn check_probe_hosts(container: &Field<'_>, report: &mut Report) {
         &["lifecycle", "postStart"],
         &["lifecycle", "preStop"],
     ];
+
     for handler in probes.iter().filter_map(|path| container.get_path(path)) {
         for host in ["httpGet", "tcpSocket"]
             .iter()
@@ -171,6 +175,7 @@ fn check_security_contexts(pod: &Pod<'_>, report: &mut Report) {
                 report,
             );
         }
+
         for field in ["user", "role"]
             .iter()
             .filter_map(|k| options.get(k))
@@ -183,6 +188,7 @@ fn check_security_contexts(pod: &Pod<'_>, report: &mut Report) {
             );
         }
     }
+
     for field in pod
         .fields_in_contexts(&["seccompProfile", "type"])
         .filter(|f| f.text() == Some("Unconfined"))
@@ -198,6 +204,7 @@ fn check_linux_settings(pod: &Pod<'_>, report: &mut Report) {
             forbid_baseline(&field, "expected Default", report);
         }
     }
+
     let sysctls = pod
         .spec
         .get("securityContext")
@@ -223,6 +230,7 @@ fn check_app_armor(pod: &Pod<'_>, report: &mut Report) {
     {
         forbid_baseline(&field, "expected RuntimeDefault or Localhost", report);
     }
+
     for (key, field) in pod
         .metadata
         .as_ref()

@@ -69,6 +69,7 @@ impl CapabilityCheck<'_> {
                 );
             }
         }
+
         let Some(spec) = root.get("spec") else { return };
         let rules = spec.list("rules");
         if let Some(backend) = spec.get("defaultBackend") {
@@ -78,6 +79,7 @@ impl CapabilityCheck<'_> {
                 "a default backend, which serves every host",
             );
         }
+
         for rule in &rules {
             self.check_host(
                 &rule.get_or_absent("host"),
@@ -99,6 +101,7 @@ impl CapabilityCheck<'_> {
         if is_own {
             return;
         }
+
         let own = match self.tenant.domains.join(", ") {
             none if none.is_empty() => "the tenant has no domains".to_owned(),
             some => format!("the tenant's domains are {some}"),
@@ -131,6 +134,7 @@ impl CapabilityCheck<'_> {
                 "nodeName, which bypasses the scheduler",
             );
         }
+
         for key in ["priorityClassName", "priority"] {
             if let Some(field) = spec.get(key).filter(|f| f.text() != Some("")) {
                 self.require_capability(&field, Capability::PriorityClassName, key);
@@ -142,6 +146,7 @@ impl CapabilityCheck<'_> {
         {
             self.require_capability(&field, Capability::SchedulerName, "another scheduler");
         }
+
         for toleration in spec.list("tolerations") {
             let key = toleration.text_of("key").unwrap_or_default();
             let control = [

@@ -24,6 +24,7 @@ pub fn check(object: &Object, tenant: &Tenant, report: &mut Report) {
             annotations::check_template_metadata(metadata, report);
         }
     }
+
     let root = object.root();
     if let Some(status) = root.get("status").filter(|s| !s.node.entries().is_empty()) {
         report.warn(
@@ -56,6 +57,7 @@ fn check_refused_fields(metadata: &Field<'_>, tenant: &Tenant, report: &mut Repo
             report.error(&field, "refused_field", message);
         }
     }
+
     for (key, field) in metadata
         .map("labels")
         .into_iter()
@@ -77,6 +79,7 @@ fn check_reserved_name(object: &Object, metadata: &Field<'_>, report: &mut Repor
     let Some(field) = metadata.get("name") else {
         return;
     };
+
     let rest = field
         .text()
         .unwrap_or_default()
@@ -90,6 +93,7 @@ fn check_reserved_name(object: &Object, metadata: &Field<'_>, report: &mut Repor
         ),
         _ => return,
     };
+
     if task.is_some_and(|id| id.parse::<TaskId>().is_ok()) {
         let kind = object.kind.kind;
         let message =
@@ -135,6 +139,7 @@ fn check_namespace(object: &Object, metadata: &Field<'_>, tenant: &Tenant, repor
     if text.is_empty() {
         return;
     }
+
     if let Some(expected) = names::check_label(text) {
         report.error(
             &field,

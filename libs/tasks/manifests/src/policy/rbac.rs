@@ -26,6 +26,7 @@ fn check_rule(rule: &Field<'_>, report: &mut Report) {
         );
         report.error(verb, "refused_verb", message);
     }
+
     if verbs.is_empty() && rule.get("verbs").is_some() {
         report.error(
             &rule.get_or_absent("verbs"),
@@ -40,6 +41,7 @@ fn check_rule(rule: &Field<'_>, report: &mut Report) {
             "a Role cannot grant access to URLs; remove it",
         );
     }
+
     for key in ["apiGroups", "resources"] {
         if rule.list(key).is_empty() {
             let hint = if key == "apiGroups" {
@@ -70,6 +72,7 @@ pub fn check_binding(root: &Field<'_>, tenant: &Tenant, report: &mut Report) {
             Some("Role") | None => {}
             Some(_) => report.error(&kind, "unknown_value", "expected Role"),
         }
+
         if role
             .text_of("apiGroup")
             .is_some_and(|g| g != "rbac.authorization.k8s.io")
@@ -88,6 +91,7 @@ pub fn check_binding(root: &Field<'_>, tenant: &Tenant, report: &mut Report) {
             );
         }
     }
+
     root.list("subjects")
         .iter()
         .for_each(|s| check_subject(s, tenant, report));
@@ -105,6 +109,7 @@ fn check_subject(subject: &Field<'_>, tenant: &Tenant, report: &mut Report) {
         }
         return;
     }
+
     if subject.text_of("apiGroup").is_some_and(|g| !g.is_empty()) {
         report.error(
             &subject.get_or_absent("apiGroup"),
@@ -120,6 +125,7 @@ fn check_subject(subject: &Field<'_>, tenant: &Tenant, report: &mut Report) {
             format!("not a valid ServiceAccount name: {expected}"),
         );
     }
+
     // Without a namespace, the API server uses that of the RoleBinding.
     let namespace = subject.text_of("namespace").filter(|n| !n.is_empty());
     if let Some(foreign) = namespace.filter(|n| !tenant.owns_namespace(n)) {

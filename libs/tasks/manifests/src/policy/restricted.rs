@@ -46,6 +46,7 @@ impl MissingSettings {
                 .map(|c| !pod.is_windows() && !has(c, path))
                 .collect::<Vec<_>>()
         };
+
         Self {
             non_root: !pod.has_user_namespace() && pod_lacks(&["runAsNonRoot"]),
             seccomp: !pod.is_windows() && pod_lacks(&["seccompProfile"]),
@@ -98,6 +99,7 @@ fn check_users(pod: &Pod<'_>, report: &mut Report) {
     if pod.has_user_namespace() {
         return;
     }
+
     for field in pod
         .fields_in_contexts(&["runAsNonRoot"])
         .filter(|f| f.bool() == Some(false))
@@ -108,6 +110,7 @@ fn check_users(pod: &Pod<'_>, report: &mut Report) {
             report,
         );
     }
+
     for field in pod
         .fields_in_contexts(&["runAsUser"])
         .filter(|f| f.int() == Some(0))
@@ -124,12 +127,14 @@ fn check_container(container: &Field<'_>, report: &mut Report) {
     let Some(context) = container.get("securityContext") else {
         return;
     };
+
     if let Some(field) = context
         .get("allowPrivilegeEscalation")
         .filter(|f| f.bool() != Some(false))
     {
         forbid_restricted(&field, "expected false", report);
     }
+
     let Some(capabilities) = context.get("capabilities") else {
         return;
     };
@@ -143,6 +148,7 @@ fn check_container(container: &Field<'_>, report: &mut Report) {
             report,
         );
     }
+
     for added in capabilities
         .list("add")
         .iter()
@@ -157,6 +163,7 @@ fn report_missing(pod: &Pod<'_>, missing: &MissingSettings, report: &mut Report)
         .spec
         .get("securityContext")
         .unwrap_or_else(|| pod.spec.absent("securityContext"));
+
     if missing.non_root {
         forbid_restricted(
             &context.absent("runAsNonRoot"),
@@ -171,6 +178,7 @@ fn report_missing(pod: &Pod<'_>, missing: &MissingSettings, report: &mut Report)
             report,
         );
     }
+
     for (i, container) in pod.containers.iter().enumerate() {
         let context = container.get_or_absent("securityContext");
         if missing.escalation[i] {

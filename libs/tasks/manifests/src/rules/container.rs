@@ -31,6 +31,7 @@ pub fn check(
     check_ports(container, report);
     resources::check(container, report);
     volume::check_mounts(container, volumes, report);
+
     for probe in ["livenessProbe", "readinessProbe", "startupProbe"] {
         if let Some(probe) = container.get(probe) {
             check_probe(&probe, report);
@@ -41,6 +42,7 @@ pub fn check(
             check_handler(&hook, report);
         }
     }
+
     check_restart_policy(container, kind, report);
     check_privilege(container, report);
     check_profiles(container, report);
@@ -77,6 +79,7 @@ fn check_environment(container: &Field<'_>, report: &mut Report) {
                 "`value` and `valueFrom` exclude each other; keep one",
             );
         }
+
         if let Some(resource) = variable.get_path(&["valueFrom", "resourceFieldRef", "resource"]) {
             volume::check_resource_reference(&resource, report);
         }
@@ -91,6 +94,7 @@ fn check_environment(container: &Field<'_>, report: &mut Report) {
             check_child_syntax(&source, "key", names::check_data_key, report);
         }
     }
+
     for source in container.list("envFrom") {
         for kind in ["configMapRef", "secretRef"] {
             let Some(reference) = source.get(kind) else {
@@ -112,6 +116,7 @@ fn check_ports(container: &Field<'_>, report: &mut Report) {
 /// Checks a probe's handler, and settings that only some probes accept.
 fn check_probe(probe: &Field<'_>, report: &mut Report) {
     check_handler(probe, report);
+
     let successes = probe
         .get("successThreshold")
         .filter(|f| f.int().is_some_and(|n| n > 1));
@@ -122,6 +127,7 @@ fn check_probe(probe: &Field<'_>, report: &mut Report) {
             "expected 1 for liveness and startup probes",
         );
     }
+
     let grace = probe
         .get("terminationGracePeriodSeconds")
         .filter(|f| f.path().contains("readinessProbe"));
@@ -193,6 +199,7 @@ pub fn check_profiles(parent: &Field<'_>, report: &mut Report) {
         let Some(profile) = parent.get_path(&["securityContext", kind]) else {
             continue;
         };
+
         match (profile.text_of("type"), profile.get("localhostProfile")) {
             (Some("Localhost"), None) => {
                 let message = "the type Localhost needs localhostProfile; add it";

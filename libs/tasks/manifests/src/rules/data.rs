@@ -29,6 +29,7 @@ pub fn check_config_map(root: &Field<'_>, report: &mut Report) {
 pub fn check_secret(root: &Field<'_>, report: &mut Report) {
     check_keys(root, &["data", "stringData"], report);
     refuse_redacted_values(root, report);
+
     let kind = root.text_of("type").unwrap_or_default();
     let has = |key: &str| {
         ["data", "stringData"]
@@ -43,6 +44,7 @@ pub fn check_secret(root: &Field<'_>, report: &mut Report) {
         "kubernetes.io/basic-auth" if !has("username") && !has("password") => &["password"],
         _ => &[],
     };
+
     let data = root.get_or_absent("data");
     for key in needed.iter().filter(|k| !has(k)) {
         report.error(
@@ -114,6 +116,7 @@ fn check_keys(root: &Field<'_>, maps: &[&str], report: &mut Report) {
             };
         }
     }
+
     if bytes > MAX_DATA_BYTES {
         let message = format!(
             "the values have {bytes} bytes in total, the limit is {MAX_DATA_BYTES}; split the object"
@@ -141,6 +144,7 @@ pub fn check_claim(root: &Field<'_>, report: &mut Report) {
             "a PersistentVolumeClaim needs `spec`",
         );
     };
+
     let modes = spec.list("accessModes");
     let is_for_one_pod = |mode: &Field<'_>| mode.text() == Some("ReadWriteOncePod");
     if modes.is_empty() {
@@ -150,6 +154,7 @@ pub fn check_claim(root: &Field<'_>, report: &mut Report) {
         let message = "ReadWriteOncePod cannot be combined with other access modes; keep one";
         report.error(&spec.get_or_absent("accessModes"), "one_only", message);
     }
+
     let storage = spec.get_path(&["resources", "requests", "storage"]);
     match storage.as_ref().map(|f| (f, resources::parse_amount(f))) {
         None => report.error(
@@ -162,6 +167,7 @@ pub fn check_claim(root: &Field<'_>, report: &mut Report) {
         }
         Some(_) => {}
     }
+
     if let Some(class) = spec
         .get("storageClassName")
         .filter(|c| c.text() != Some(""))

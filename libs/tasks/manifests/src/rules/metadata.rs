@@ -26,6 +26,7 @@ fn check_name(object: &Object, root: &Field<'_>, report: &mut Report) {
         }
         return;
     }
+
     // Names of roles and of some custom resources have colons. The cluster checks the rest.
     let rule = if object.kind.is_namespaced {
         object.kind.id.name_rule()
@@ -33,6 +34,7 @@ fn check_name(object: &Object, root: &Field<'_>, report: &mut Report) {
         NameRule::PathSegment
     };
     check_syntax_at(&field, name, name_syntax(rule), report);
+
     if let NameRule::ShortSubdomain(max_length) = rule
         && name.len() > max_length
     {
@@ -58,6 +60,7 @@ fn name_syntax(rule: NameRule) -> Syntax {
 
 fn check_labels_and_annotations(metadata: &Field<'_>, report: &mut Report) {
     check_labels(metadata, "labels", report);
+
     let mut bytes = 0;
     for (key, field) in metadata.map("annotations") {
         // Kubernetes validates annotation keys in lower case.
@@ -69,6 +72,7 @@ fn check_labels_and_annotations(metadata: &Field<'_>, report: &mut Report) {
         );
         bytes += key.len() + field.text().map_or(0, str::len);
     }
+
     if bytes > MAX_ANNOTATIONS_BYTES {
         let field = metadata.get_or_absent("annotations");
         report.error(

@@ -20,6 +20,7 @@ pub fn check_service(root: &Field<'_>, report: &mut Report) {
             "a Service needs `spec`",
         );
     };
+
     metadata::check_labels(&spec, "selector", report);
     let kind = spec
         .text_of("type")
@@ -34,6 +35,7 @@ pub fn check_service(root: &Field<'_>, report: &mut Report) {
             "a Service needs at least one port",
         );
     }
+
     check_service_ports(&ports, kind, report);
     check_addresses(&spec, kind, headless, report);
     match kind {
@@ -52,11 +54,13 @@ fn check_service_ports(ports: &[Field<'_>], kind: &str, report: &mut Report) {
                 "a Service with several ports needs a name for each",
             );
         }
+
         check_optional_syntax(port, "name", names::check_label, report);
         if port.text_of("targetPort") != Some("") {
             check_port(port, "targetPort", report);
         }
         check_child_syntax(port, "appProtocol", names::check_qualified_name, report);
+
         let node_port = port
             .get("nodePort")
             .filter(|p| p.int() != Some(0) && matches!(kind, "ClusterIP" | "ExternalName"));
@@ -78,6 +82,7 @@ fn check_addresses(spec: &Field<'_>, kind: &str, headless: bool, report: &mut Re
     {
         report.error(&field, "ip", "expected an IP address or None");
     }
+
     check_child_syntax(
         spec,
         "loadBalancerClass",
@@ -92,6 +97,7 @@ fn check_addresses(spec: &Field<'_>, kind: &str, headless: bool, report: &mut Re
     {
         report.error(field, "cidr", "expected an IP range such as 10.0.0.0/8");
     }
+
     if headless && matches!(kind, "NodePort" | "LoadBalancer") {
         report.error(
             &spec.get_or_absent("clusterIP"),
@@ -106,6 +112,7 @@ fn check_addresses(spec: &Field<'_>, kind: &str, headless: bool, report: &mut Re
     {
         report.error(field, "ip", "expected an IP address");
     }
+
     let policy = spec
         .get("externalTrafficPolicy")
         .filter(|f| f.text() != Some("") && matches!(kind, "ClusterIP" | "ExternalName"));
@@ -118,6 +125,7 @@ fn check_addresses(spec: &Field<'_>, kind: &str, headless: bool, report: &mut Re
             format!("a Service of type {kind} cannot have an externalTrafficPolicy; remove it"),
         );
     }
+
     for key in [
         "loadBalancerSourceRanges",
         "loadBalancerClass",
@@ -203,6 +211,7 @@ pub fn check_ingress(root: &Field<'_>, report: &mut Report) {
             "an Ingress needs `spec`",
         );
     };
+
     let rules = spec.list("rules");
     if rules.is_empty() && spec.get("defaultBackend").is_none() {
         report.error(
@@ -212,6 +221,7 @@ pub fn check_ingress(root: &Field<'_>, report: &mut Report) {
         );
     }
     check_class(root, &spec, report);
+
     for tls in spec.list("tls") {
         check_optional_syntax(&tls, "secretName", names::check_subdomain, report);
         for name in tls.list("hosts") {
@@ -224,6 +234,7 @@ pub fn check_ingress(root: &Field<'_>, report: &mut Report) {
             );
         }
     }
+
     for rule in &rules {
         check_host(rule, report);
         if let Some(http) = rule.get("http") {
@@ -244,6 +255,7 @@ fn check_paths(http: &Field<'_>, report: &mut Report) {
             "a rule needs at least one path; add it",
         );
     }
+
     for path in paths {
         let exact = path.text_of("pathType") != Some("ImplementationSpecific");
         let text = path.text_of("path").unwrap_or_default();
@@ -257,6 +269,7 @@ fn check_paths(http: &Field<'_>, report: &mut Report) {
             let message = "expected a path without `//`, `%2F` and parts named `.` or `..`";
             report.error(&path.get_or_absent("path"), "path", message);
         }
+
         if let Some(service) = path.get_path(&["backend", "service"]) {
             check_backend(&service, report);
         }
@@ -348,6 +361,7 @@ fn check_peer(peer: &Field<'_>, report: &mut Report) {
             selector::check(&found, report);
         }
     }
+
     let Some(block) = peer.get("ipBlock") else {
         if peer.node.entries().is_empty() {
             report.error(
@@ -358,6 +372,7 @@ fn check_peer(peer: &Field<'_>, report: &mut Report) {
         }
         return;
     };
+
     if peer.node.entries().len() > 1 {
         report.error(
             &block,
@@ -365,10 +380,12 @@ fn check_peer(peer: &Field<'_>, report: &mut Report) {
             "ipBlock cannot be combined with other selectors; move it to a separate item",
         );
     }
+
     let ranges = block.get("cidr").into_iter().chain(block.list("except"));
     for field in ranges.filter(|f| !f.text().is_some_and(is_cidr)) {
         report.error(&field, "cidr", "expected an IP range such as 10.0.0.0/8");
     }
+
     let Some(whole) = block.text_of("cidr").and_then(parse_cidr) else {
         return;
     };

@@ -27,6 +27,7 @@ pub fn check(spec: &Field<'_>, claims: &[&str], report: &mut Report) {
         .filter_map(|v| v.text_of("name"))
         .chain(claims.iter().copied())
         .collect::<HashSet<_>>();
+
     let main = spec.list("containers");
     let init = spec.list("initContainers");
     if main.is_empty() && spec.get("containers").is_some() {
@@ -36,6 +37,7 @@ pub fn check(spec: &Field<'_>, claims: &[&str], report: &mut Report) {
             "a pod needs at least one container",
         );
     }
+
     main.iter()
         .for_each(|c| container::check(c, ContainerKind::Main, &names, report));
     init.iter()
@@ -45,6 +47,7 @@ pub fn check(spec: &Field<'_>, claims: &[&str], report: &mut Report) {
         "name",
         report,
     );
+
     if let Some(field) = spec
         .get("ephemeralContainers")
         .filter(|f| !f.node.items().is_empty())
@@ -55,6 +58,7 @@ pub fn check(spec: &Field<'_>, claims: &[&str], report: &mut Report) {
             "ephemeral containers can only be added to running pods; remove them",
         );
     }
+
     check_settings(spec, report);
     check_sleeping_hooks(spec, report);
     check_tolerations(spec, report);
@@ -68,6 +72,7 @@ fn check_settings(spec: &Field<'_>, report: &mut Report) {
     check_optional_syntax(spec, "subdomain", names::check_label, report);
     resources::check_pod(spec, report);
     container::check_profiles(spec, report);
+
     for alias in spec.list("hostAliases") {
         if let Some(ip) = alias
             .get("ip")
@@ -84,6 +89,7 @@ fn check_settings(spec: &Field<'_>, report: &mut Report) {
             );
         }
     }
+
     let user = spec.get("hostUsers").filter(|f| f.bool() == Some(false));
     if let Some(field) = user
         && ["hostNetwork", "hostPID", "hostIPC"]
@@ -96,10 +102,12 @@ fn check_settings(spec: &Field<'_>, report: &mut Report) {
             "hostUsers: false cannot be combined with hostNetwork, hostPID or hostIPC",
         );
     }
+
     check_dns(spec, report);
     for gate in spec.list("readinessGates") {
         check_child_syntax(&gate, "conditionType", names::check_qualified_name, report);
     }
+
     let sysctls = spec
         .get("securityContext")
         .map(|c| c.list("sysctls"))
@@ -108,6 +116,7 @@ fn check_settings(spec: &Field<'_>, report: &mut Report) {
     sysctls
         .iter()
         .for_each(|s| check_child_syntax(s, "name", names::check_sysctl_name, report));
+
     for constraint in spec.list("topologySpreadConstraints") {
         check_child_syntax(
             &constraint,
@@ -141,6 +150,7 @@ fn check_dns(spec: &Field<'_>, report: &mut Report) {
             "dnsPolicy None needs dnsConfig.nameservers",
         );
     }
+
     let Some(config) = spec.get("dnsConfig") else {
         return;
     };
@@ -148,6 +158,7 @@ fn check_dns(spec: &Field<'_>, report: &mut Report) {
         let message = format!("expected at most {MAX_NAMESERVERS} nameservers; remove some");
         report.error(&config.get_or_absent("nameservers"), "too_long", message);
     }
+
     for server in servers
         .iter()
         .filter(|s| s.text().is_none_or(|t| t.parse::<IpAddr>().is_err()))
@@ -165,6 +176,7 @@ fn check_dns(spec: &Field<'_>, report: &mut Report) {
             "an option of dnsConfig needs a name",
         );
     }
+
     check_search_domains(&config, report);
 }
 
@@ -176,6 +188,7 @@ fn check_search_domains(config: &Field<'_>, report: &mut Report) {
         .map(|domain| domain.text().map_or(0, str::len))
         .sum::<usize>()
         + spaces;
+
     if domains.len() > MAX_SEARCH_DOMAINS || bytes > MAX_SEARCH_BYTES {
         let most = format!(
             "{MAX_SEARCH_DOMAINS} search domains with {MAX_SEARCH_BYTES} characters in total"
@@ -186,6 +199,7 @@ fn check_search_domains(config: &Field<'_>, report: &mut Report) {
             format!("expected at most {most}; remove some"),
         );
     }
+
     for domain in &domains {
         super::check_syntax_at(
             domain,
@@ -202,6 +216,7 @@ fn check_sleeping_hooks(spec: &Field<'_>, report: &mut Report) {
         .get("terminationGracePeriodSeconds")
         .and_then(|f| f.int())
         .unwrap_or(DEFAULT_GRACE_PERIOD);
+
     for container in ["initContainers", "containers"]
         .iter()
         .flat_map(|list| spec.list(list))
@@ -231,6 +246,7 @@ fn check_tolerations(spec: &Field<'_>, report: &mut Report) {
             let message = "a toleration without a key needs operator: Exists";
             report.error(&toleration.get_or_absent("operator"), "toleration", message);
         }
+
         if let Some(value) = toleration
             .get("value")
             .filter(|v| exists && v.text() != Some(""))
@@ -241,6 +257,7 @@ fn check_tolerations(spec: &Field<'_>, report: &mut Report) {
                 "operator Exists does not accept a value; remove it",
             );
         }
+
         if let Some(field) = toleration.get("tolerationSeconds")
             && toleration.text_of("effect") != Some("NoExecute")
         {
@@ -258,6 +275,7 @@ fn check_node_terms(spec: &Field<'_>, report: &mut Report) {
     let Some(affinity) = spec.get_path(&["affinity", "nodeAffinity"]) else {
         return;
     };
+
     let required = affinity
         .get("requiredDuringSchedulingIgnoredDuringExecution")
         .map(|r| r.list("nodeSelectorTerms"));
@@ -269,6 +287,7 @@ fn check_node_terms(spec: &Field<'_>, report: &mut Report) {
             "a required node affinity needs nodeSelectorTerms",
         );
     }
+
     let terms = required
         .unwrap_or_default()
         .into_iter()
@@ -294,6 +313,7 @@ fn check_node_terms(spec: &Field<'_>, report: &mut Report) {
 
 fn check_affinity(spec: &Field<'_>, report: &mut Report) {
     check_node_terms(spec, report);
+
     for kind in ["podAffinity", "podAntiAffinity"] {
         let Some(affinity) = spec.get_path(&["affinity", kind]) else {
             continue;

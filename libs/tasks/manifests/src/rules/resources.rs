@@ -9,6 +9,7 @@ pub fn check_pod(spec: &Field<'_>, report: &mut Report) {
     let Some(resources) = spec.get("resources") else {
         return;
     };
+
     for (name, amount) in ["requests", "limits"]
         .iter()
         .flat_map(|list| resources.map(list))
@@ -18,6 +19,7 @@ pub fn check_pod(spec: &Field<'_>, report: &mut Report) {
             report.error(&amount, "resources", message);
         }
     }
+
     if let Some(claims) = resources.get("claims").filter(|c| !c.node.is_empty()) {
         report.error(
             &claims,
@@ -25,6 +27,7 @@ pub fn check_pod(spec: &Field<'_>, report: &mut Report) {
             "a pod cannot share claims; move them to a container",
         );
     }
+
     check(spec, report);
     compare_with_containers(spec, &resources, report);
 }
@@ -38,6 +41,7 @@ fn compare_with_containers(spec: &Field<'_>, resources: &Field<'_>, report: &mut
             report.error(&request, "resources", message);
         }
     }
+
     for container in spec.list("containers") {
         for (name, limit) in container
             .get("resources")
@@ -69,6 +73,7 @@ fn find_peak_request(spec: &Field<'_>, name: &str) -> Quantity {
             .and_then(|field| parse_amount(&field));
         amount.unwrap_or_default()
     };
+
     let mut sidecars = Quantity::default();
     let mut largest = Quantity::default();
     for container in spec.list("initContainers") {
@@ -78,6 +83,7 @@ fn find_peak_request(spec: &Field<'_>, name: &str) -> Quantity {
             sidecars = running;
         }
     }
+
     let main = spec
         .list("containers")
         .iter()
@@ -119,6 +125,7 @@ fn compare_with_limit(
         }
         return;
     };
+
     let (Some(requested), Some(limit)) = (parse_amount(request), parse_amount(&limit)) else {
         return;
     };
@@ -152,6 +159,7 @@ fn check_amount(name: &str, field: &Field<'_>, report: &mut Report) {
         let message = "unknown resource; expected cpu, memory, ephemeral-storage, hugepages-… or a name with a domain";
         report.error(field, "resources", message);
     }
+
     let Some(amount) = parse_amount(field) else {
         return;
     };

@@ -11,6 +11,7 @@ pub fn check_autoscaler(root: &Field<'_>, report: &mut Report) {
             "a HorizontalPodAutoscaler needs `spec`",
         );
     };
+
     let least = spec.get("minReplicas");
     let most = spec.get("maxReplicas");
     if let (Some(least), Some(most)) = (least.and_then(|f| f.int()), most)
@@ -18,6 +19,7 @@ pub fn check_autoscaler(root: &Field<'_>, report: &mut Report) {
     {
         report.error(&most, "out_of_range", "expected at least minReplicas");
     }
+
     if let Some(target) = spec.get("scaleTargetRef") {
         check_child_syntax(&target, "kind", names::check_path_segment, report);
         check_child_syntax(&target, "name", names::check_path_segment, report);
@@ -40,6 +42,7 @@ pub fn check_autoscaler(root: &Field<'_>, report: &mut Report) {
             "expected a group and version, for example apps/v1",
         );
     }
+
     for direction in ["scaleUp", "scaleDown"] {
         let Some(rules) = spec.get_path(&["behavior", direction]) else {
             continue;
@@ -52,6 +55,7 @@ pub fn check_autoscaler(root: &Field<'_>, report: &mut Report) {
             );
         }
     }
+
     for metric in spec.list("metrics") {
         let (source, values): (&'static str, &[&'static str]) = match metric.text_of("type") {
             Some("Resource") => ("resource", &["averageUtilization", "averageValue"]),
@@ -81,17 +85,20 @@ fn check_source(source: &Field<'_>, values: &[&'static str], report: &mut Report
     }
     check_child_syntax(source, "container", names::check_label, report);
     check_child_syntax(source, "name", names::check_qualified_name, report);
+
     let object = source.get("describedObject");
     if let Some(object) = &object {
         check_not_empty(object, "kind", report);
         check_child_syntax(object, "name", names::check_path_segment, report);
     }
+
     let Some(target) = source.get("target") else {
         return;
     };
     if object.is_some() {
         warn_unused_value(&target, report);
     }
+
     let given = values
         .iter()
         .filter_map(|key| target.get(key))
@@ -107,6 +114,7 @@ fn check_source(source: &Field<'_>, values: &[&'static str], report: &mut Report
         }
         _ => {}
     }
+
     for field in ["value", "averageValue"]
         .iter()
         .filter_map(|key| target.get(key))

@@ -15,6 +15,7 @@ pub fn check(selector: &Field<'_>, report: &mut Report) {
                 report,
             );
         }
+
         let values = expression.list("values");
         values.iter().for_each(|v| {
             check_syntax_at(
@@ -24,6 +25,7 @@ pub fn check(selector: &Field<'_>, report: &mut Report) {
                 report,
             )
         });
+
         match expression.text_of("operator") {
             Some("In" | "NotIn") if values.is_empty() => {
                 report.error(
@@ -71,6 +73,7 @@ fn find_mismatch(selector: &Field<'_>, template: &Field<'_>) -> Option<String> {
             .and_then(|l| l.node.entry(key))
             .map(|e| e.value.text().unwrap_or_default())
     };
+
     for (key, field) in selector.map("matchLabels") {
         let wanted = field.text().unwrap_or_default();
         let found = value(key);
@@ -84,6 +87,7 @@ fn find_mismatch(selector: &Field<'_>, template: &Field<'_>) -> Option<String> {
             ));
         }
     }
+
     let all = selector.list("matchExpressions").iter().all(|expression| {
         let found = expression.text_of("key").and_then(value);
         let listed = expression.list("values").iter().any(|v| v.text() == found);

@@ -25,6 +25,7 @@ fn explain_offset(name: &str) -> Option<String> {
     } else {
         None
     };
+
     let reversed_sign = if sign == "+" { '-' } else { '+' };
     let fixed_offset = hours
         .map(|hours| format!("Etc/GMT{reversed_sign}{hours}"))
@@ -35,6 +36,7 @@ fn explain_offset(name: &str) -> Option<String> {
         ),
         None => "offsets are not accepted; use a city, for example Asia/Kolkata".to_owned(),
     };
+
     let shown = name
         .chars()
         .take(80)

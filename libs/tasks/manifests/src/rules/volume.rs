@@ -24,11 +24,13 @@ fn check_source(volume: &Field<'_>, report: &mut Report) {
             super::check_name_reference(&source, key, report);
         }
     }
+
     for (source, key) in [("hostPath", "path"), ("nfs", "server"), ("csi", "driver")] {
         if let Some(source) = volume.get(source) {
             check_not_empty(&source, key, report);
         }
     }
+
     check_files(volume, report);
     for source in volume
         .get("projected")
@@ -42,12 +44,14 @@ fn check_source(volume: &Field<'_>, report: &mut Report) {
         }
         check_files(&source, report);
     }
+
     if let Some(path) = volume
         .get_path(&["nfs", "path"])
         .filter(|p| !p.text().unwrap_or_default().starts_with('/'))
     {
         report.error(&path, "path", "expected an absolute path");
     }
+
     if let Some(ephemeral) = volume.get("ephemeral") {
         let template = ephemeral.get_or_absent("volumeClaimTemplate");
         match ephemeral.get("volumeClaimTemplate") {
@@ -196,6 +200,7 @@ pub fn check_mounts(container: &Field<'_>, volumes: &HashSet<&str>, report: &mut
             );
         }
     }
+
     for device in container.list("volumeDevices") {
         check_volume_exists(&device, volumes, report);
         check_not_empty(&device, "devicePath", report);

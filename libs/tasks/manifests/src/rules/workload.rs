@@ -27,8 +27,10 @@ pub fn check_deployment(root: &Field<'_>, report: &mut Report) {
     let Some(spec) = require_spec(root, "Deployment", report) else {
         return;
     };
+
     check_template(&spec, &["Always"], &[], report);
     selector::check_template_selector(&spec, report);
+
     let seconds = |key: &str, default: i64| spec.get(key).and_then(|f| f.int()).unwrap_or(default);
     if seconds("progressDeadlineSeconds", DEFAULT_PROGRESS_DEADLINE)
         <= seconds("minReadySeconds", 0)
@@ -39,6 +41,7 @@ pub fn check_deployment(root: &Field<'_>, report: &mut Report) {
         );
         report.error(&field, "out_of_range", message);
     }
+
     let Some(strategy) = spec.get("strategy") else {
         return;
     };
@@ -52,6 +55,7 @@ pub fn check_deployment(root: &Field<'_>, report: &mut Report) {
             "the strategy Recreate does not accept rollingUpdate; remove it",
         );
     }
+
     let zero = |key: &str| {
         rolling
             .get(key)
@@ -95,6 +99,7 @@ pub fn check_stateful_set(root: &Field<'_>, report: &mut Report) {
     let Some(spec) = require_spec(root, "StatefulSet", report) else {
         return;
     };
+
     let claims = spec.list("volumeClaimTemplates");
     let names = claims
         .iter()
@@ -102,6 +107,7 @@ pub fn check_stateful_set(root: &Field<'_>, report: &mut Report) {
         .collect::<Vec<_>>();
     check_template(&spec, &["Always"], &names, report);
     selector::check_template_selector(&spec, report);
+
     for claim in &claims {
         if claim.get_path(&["metadata", "name"]).is_none() {
             report.error(
@@ -112,6 +118,7 @@ pub fn check_stateful_set(root: &Field<'_>, report: &mut Report) {
         }
         data::check_claim(claim, report);
     }
+
     check_optional_syntax(&spec, "serviceName", names::check_label, report);
     let strategy = spec
         .get("updateStrategy")
@@ -142,6 +149,7 @@ fn check_generated_labels(spec: &Field<'_>, name: &str, report: &mut Report) {
     let Some(labels) = spec.get_path(&["template", "metadata", "labels"]) else {
         return;
     };
+
     for (key, field) in labels.entries() {
         let is_foreign = match key.strip_prefix("batch.kubernetes.io/").unwrap_or(key) {
             "controller-uid" => true,
@@ -163,6 +171,7 @@ pub fn check_cron_job(object: &Object, report: &mut Report) {
     let Some(spec) = require_spec(&root, "CronJob", report) else {
         return;
     };
+
     if let Some(schedule) = spec.get("schedule")
         && let Err(reason) = cron::check_schedule(schedule.text().unwrap_or_default())
     {
@@ -173,6 +182,7 @@ pub fn check_cron_job(object: &Object, report: &mut Report) {
     {
         report.error(&zone, "time_zone", reason);
     }
+
     match spec.get_path(&["jobTemplate", "spec"]) {
         Some(job) => check_job_spec(&job, "", report),
         None => report.error(
@@ -194,6 +204,7 @@ fn check_job_spec(spec: &Field<'_>, name: &str, report: &mut Report) {
             "Kubernetes sets a Job's selector; remove it",
         );
     }
+
     let completions = spec.get("completions").and_then(|f| f.int());
     if spec.text_of("completionMode") == Some("Indexed") {
         if completions.is_none() {
@@ -209,6 +220,7 @@ fn check_job_spec(spec: &Field<'_>, name: &str, report: &mut Report) {
             report.error(spec, "invalid_name", message);
         }
     }
+
     for key in ["backoffLimitPerIndex", "successPolicy"] {
         if let Some(field) = spec.get(key)
             && spec.text_of("completionMode") != Some("Indexed")
@@ -220,6 +232,7 @@ fn check_job_spec(spec: &Field<'_>, name: &str, report: &mut Report) {
             );
         }
     }
+
     check_failure_policy(spec, report);
     if spec.get("backoffLimitPerIndex").is_none() && spec.get("maxFailedIndexes").is_some() {
         report.error(
@@ -237,6 +250,7 @@ fn check_failure_policy(spec: &Field<'_>, report: &mut Report) {
     let Some(pod) = spec.get_path(&["template", "spec"]) else {
         return;
     };
+
     if pod.text_of("restartPolicy") != Some("Never") {
         report.error(
             &policy,
@@ -244,6 +258,7 @@ fn check_failure_policy(spec: &Field<'_>, report: &mut Report) {
             "podFailurePolicy needs restartPolicy: Never",
         );
     }
+
     let names = ["containers", "initContainers"]
         .iter()
         .flat_map(|l| pod.list(l))
@@ -259,6 +274,7 @@ fn check_failure_policy(spec: &Field<'_>, report: &mut Report) {
                 message,
             );
         }
+
         let Some(exit) = rule.get("onExitCodes") else {
             continue;
         };
@@ -274,6 +290,7 @@ fn check_failure_policy(spec: &Field<'_>, report: &mut Report) {
             );
         }
     }
+
     let replacement = spec
         .get("podReplacementPolicy")
         .filter(|r| r.text() == Some("TerminatingOrFailed"));
@@ -291,6 +308,7 @@ fn check_exit_codes(exit: &Field<'_>, report: &mut Report) {
     let Some(field) = exit.get("values") else {
         return;
     };
+
     let codes = field
         .items()
         .filter_map(|code| code.int())
@@ -337,6 +355,7 @@ fn check_template(spec: &Field<'_>, restart: &[&str], claims: &[&str], report: &
             "the template needs a `spec` with containers",
         );
     };
+
     pods::check(&pod, claims, report);
     let policy = pod.text_of("restartPolicy").filter(|p| !p.is_empty());
     if !restart.contains(&policy.unwrap_or("Always")) {
@@ -350,6 +369,7 @@ fn check_template(spec: &Field<'_>, restart: &[&str], claims: &[&str], report: &
             message,
         );
     }
+
     if restart == ["Always"]
         && let Some(field) = pod.get("activeDeadlineSeconds")
     {

@@ -19,6 +19,7 @@ pub(super) fn check_scalar(
     } else {
         None
     };
+
     match (primitive, data) {
         (Primitive::Any, _)
         | (Primitive::String, Data::String(_))

@@ -33,6 +33,7 @@ pub fn check_range(field: &Field<'_>, report: &mut Report) {
     let (Ok(address), Ok(bits)) = (address.parse::<IpAddr>(), bits.parse::<u8>()) else {
         return;
     };
+
     let (first, all) = match address {
         IpAddr::V4(v4) => (IpAddr::V4(first_address_v4(v4, bits)), 32),
         IpAddr::V6(v6) => (IpAddr::V6(first_address_v6(v6, bits)), 128),

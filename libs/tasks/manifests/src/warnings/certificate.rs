@@ -20,6 +20,7 @@ pub fn check(root: &Field<'_>, report: &mut Report) {
     let Some((key_field, key)) = read_secret_value(root, "tls.key") else {
         return;
     };
+
     let chain = CertificateDer::pem_slice_iter(&certificate)
         .collect::<Result<Vec<_>, _>>()
         .unwrap_or_default();
@@ -34,6 +35,7 @@ pub fn check(root: &Field<'_>, report: &mut Report) {
             "there is no PEM private key (BEGIN PRIVATE KEY) in the value",
         );
     };
+
     // Keys of types that `rustls` does not know are assumed to be correct.
     let Ok(signing) = any_supported_type(&private) else {
         return;

@@ -12,6 +12,7 @@ pub fn check_service(root: &Field<'_>, report: &mut Report) {
         message,
         report,
     );
+
     let Some(spec) = root.get("spec") else { return };
     let kind = spec
         .text_of("type")
@@ -29,6 +30,7 @@ pub fn check_service(root: &Field<'_>, report: &mut Report) {
             );
         }
     };
+
     if kind == "ClusterIP" && spec.text_of("clusterIP") == Some("None") {
         for key in ["loadBalancerIP", "externalIPs", "sessionAffinity"] {
             ignored(key, "if clusterIP is None");
@@ -38,6 +40,7 @@ pub fn check_service(root: &Field<'_>, report: &mut Report) {
         "ExternalName" => ignored("externalIPs", "for type ExternalName"),
         _ => ignored("externalName", "for types other than ExternalName"),
     }
+
     let single = ["clusterIP", "loadBalancerIP"]
         .iter()
         .filter_map(|key| spec.get(key));
@@ -50,6 +53,7 @@ pub fn check_service(root: &Field<'_>, report: &mut Report) {
     spec.list("loadBalancerSourceRanges")
         .iter()
         .for_each(|field| address::check_range(field, report));
+
     if let Some(field) = spec
         .get("trafficDistribution")
         .filter(|f| f.text() == Some("PreferClose"))

@@ -14,6 +14,7 @@ pub fn check(spec: &Field<'_>, report: &mut Report) {
                 report,
             );
         }
+
         let sources = volume
             .get("projected")
             .map(|p| p.list("sources"))
@@ -51,6 +52,7 @@ fn projected_paths<'n>(source: &Field<'n>) -> Vec<Field<'n>> {
     let mut paths = listed
         .flat_map(|inner| listed_paths(&inner))
         .collect::<Vec<_>>();
+
     let own: [(&str, &[&str]); 3] = [
         ("serviceAccountToken", &["path"]),
         ("clusterTrustBundle", &["path"]),
@@ -74,6 +76,7 @@ fn warn_overlaps(paths: &[Field<'_>], report: &mut Report) {
             field.text().unwrap_or_default().trim_end_matches('/')
         )
     };
+
     for (i, path) in paths.iter().enumerate() {
         let own = text(path);
         let earlier = paths[..i].iter().find(|other| {

@@ -100,6 +100,7 @@ pub fn check(template: &Field<'_>, report: &mut Report) {
     let Some(spec) = template.get("spec") else {
         return;
     };
+
     warn_node_labels(&spec, report);
     for (key, message) in INEFFECTIVE_ANNOTATIONS {
         warn_deprecated_annotation(template, key, message, report);
@@ -109,12 +110,14 @@ pub fn check(template: &Field<'_>, report: &mut Report) {
     warn_pull_secrets(&spec, report);
     warn_addresses(&spec, report);
     warn_selectors(&spec, report);
+
     let containers = list_containers(&spec);
     for container in &containers {
         warn_fractional_resources(container, report);
         warn_profiles(template, &spec, container, report);
     }
     ports::check(&containers, report);
+
     if spec
         .get_path(&["securityContext", "seccompProfile"])
         .is_none()
@@ -141,6 +144,7 @@ fn warn_node_labels(spec: &Field<'_>, report: &mut Report) {
     for (key, field) in spec.map("nodeSelector") {
         warn_node_label(&field, key, report);
     }
+
     let affinity = spec.get_path(&["affinity", "nodeAffinity"]);
     let required = affinity
         .as_ref()
@@ -161,6 +165,7 @@ fn warn_node_labels(spec: &Field<'_>, report: &mut Report) {
     {
         warn_node_label(&key, key.text().unwrap_or_default(), report);
     }
+
     for key in spec
         .list("topologySpreadConstraints")
         .iter()
@@ -272,6 +277,7 @@ fn warn_profiles(
     let Some(name) = container.text_of("name") else {
         return;
     };
+
     let has = |profile: &str| container.get_path(&["securityContext", profile]).is_some();
     if !has("seccompProfile") {
         let key = format!("container.seccomp.security.alpha.kubernetes.io/{name}");
@@ -279,6 +285,7 @@ fn warn_profiles(
             "without effect since 1.27; use the container's securityContext.seccompProfile";
         warn_deprecated_annotation(template, &key, message, report);
     }
+
     let key = format!("container.apparmor.security.beta.kubernetes.io/{name}");
     let annotation = template
         .get_path(&["metadata", "annotations", &key])

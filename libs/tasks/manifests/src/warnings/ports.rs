@@ -55,6 +55,7 @@ pub fn check(containers: &[Field<'_>], report: &mut Report) {
         .flat_map(|c| c.list("ports"))
         .filter_map(Port::of)
         .collect::<Vec<_>>();
+
     for (i, port) in ports.iter().enumerate() {
         if !port.host_ip.is_empty() && port.host_port == 0 {
             report.warn(
@@ -63,6 +64,7 @@ pub fn check(containers: &[Field<'_>], report: &mut Report) {
                 "hostIP has no effect without hostPort; add hostPort or remove hostIP",
             );
         }
+
         for earlier in &ports[..i] {
             if let Some(conflict) = port.describe_conflict(earlier) {
                 let message = format!(
@@ -72,6 +74,7 @@ pub fn check(containers: &[Field<'_>], report: &mut Report) {
                 report.warn(&port.field, "duplicate_port", message);
             }
         }
+
         let name = port.field.text_of("name").filter(|name| !name.is_empty());
         let first = ports[..i]
             .iter()

@@ -176,6 +176,7 @@ impl<'b> DocumentBuilder<'b> {
         if self.frames.len() + cost.depth > limits::MAX_YAML_DEPTH {
             return Err(Stop::File(here, depth_problem().into()));
         }
+
         let nodes = self.budget.nodes.checked_sub(cost.nodes);
         let bytes = self.budget.bytes.checked_sub(cost.bytes);
         let (Some(nodes), Some(bytes)) = (nodes, bytes) else {
@@ -191,6 +192,7 @@ impl<'b> DocumentBuilder<'b> {
                 Problem::error("too_many_values", message).into(),
             ));
         };
+
         (self.budget.nodes, self.budget.bytes) = (nodes, bytes);
         Ok(())
     }
@@ -209,6 +211,7 @@ impl<'b> DocumentBuilder<'b> {
             depth: 0,
         };
         self.spend_budget(cost, here)?;
+
         let data = scalar::resolve_scalar(tag, text, style).unwrap_or_else(|reason| {
             self.report_error(here, "yaml_value", format!("the value {reason}"), report);
             Data::Null
@@ -250,6 +253,7 @@ impl<'b> DocumentBuilder<'b> {
         else {
             return Ok(());
         };
+
         let data = match content {
             Content::List(items) => Data::List(items),
             Content::Map(map) => Data::Map(map.entries),
@@ -301,6 +305,7 @@ impl<'b> DocumentBuilder<'b> {
                 Problem::error("too_many_aliases", message).into(),
             ));
         }
+
         let Some(cost) = self.anchors.get(&anchor).map(|a| a.cost) else {
             self.report_error(
                 here,
@@ -310,6 +315,7 @@ impl<'b> DocumentBuilder<'b> {
             );
             return self.add_parsed(Parsed::null(here), report);
         };
+
         self.spend_budget(cost, here)?;
         self.spend_on_copy(cost, here)?;
         let node = self.anchors[&anchor].node.clone();
@@ -344,6 +350,7 @@ impl<'b> DocumentBuilder<'b> {
             }
             return Ok(());
         }
+
         let Some(frame) = self.frames.last_mut() else {
             self.root = Some(parsed.node);
             return Ok(());
@@ -356,6 +363,7 @@ impl<'b> DocumentBuilder<'b> {
             }
             Content::Map(map) => map.add_value(parsed.node),
         };
+
         if let Some((at, problem)) = problem {
             self.has_errors |= problem.is_error();
             report.push(at, problem);
@@ -377,6 +385,7 @@ impl<'b> DocumentBuilder<'b> {
         if text == "<<" && (style.is_plain() || *tag == Tag::Ignored) {
             return Key::Merge(here);
         }
+
         match scalar::resolve_key(*tag, text, *style) {
             Ok(key) => {
                 if matches!(key.as_str(), "true" | "false") && key != *text {

@@ -66,6 +66,7 @@ impl OpenMap {
             self.entries[i] = MapEntry { key, at, value };
             return None;
         }
+
         let first = self.entries[i].at;
         let advice = match key.as_str() {
             "apiVersion" | "kind" => {
@@ -73,6 +74,7 @@ impl OpenMap {
             }
             _ => "keep one",
         };
+
         // After the typo `{password:VALUE}`, a secret value is part of the key.
         let is_name = key
             .bytes()
@@ -103,6 +105,7 @@ impl OpenMap {
             let message = "the merge key `<<` expects a map or a list of maps";
             return Some((at, Problem::error("merge_key", message)));
         }
+
         let mut overwritten = false;
         // The first map takes precedence, so it is merged last.
         for map in maps.into_iter().rev() {
@@ -113,6 +116,7 @@ impl OpenMap {
                 .into_iter()
                 .for_each(|entry| overwritten |= self.merge_entry(entry));
         }
+
         let message =
             "`<<` overwrites earlier keys, as in kubectl; move it to the start of the map";
         overwritten.then(|| (at, Problem::warning("merge_overwrites", message)))

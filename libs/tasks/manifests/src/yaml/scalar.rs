@@ -128,6 +128,7 @@ fn parse_integer(text: &str) -> Option<Number> {
         b'+' => (false, &text[1..]),
         _ => (false, text),
     };
+
     let lower = digits.get(..2).map(str::to_ascii_lowercase);
     let (radix, digits) = match lower.as_deref() {
         Some("0x") => (16, &digits[2..]),
@@ -139,6 +140,7 @@ fn parse_integer(text: &str) -> Option<Number> {
     if digits.starts_with(['+', '-']) {
         return None;
     }
+
     let size = u64::from_str_radix(digits, radix).ok()?;
     if negative {
         return 0i64.checked_sub_unsigned(size).map(Number::from);
@@ -216,6 +218,7 @@ fn format_float(value: f64) -> String {
             "-.inf".into()
         };
     }
+
     let scientific = format!("{short:e}");
     let (mantissa, exponent) = scientific
         .split_once('e')
@@ -223,6 +226,7 @@ fn format_float(value: f64) -> String {
     let exponent = exponent
         .parse::<i32>()
         .expect("Rust writes a whole exponent");
+
     if (-4..6).contains(&exponent) {
         return short.to_string();
     }

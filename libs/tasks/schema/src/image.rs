@@ -10,6 +10,7 @@ pub fn find_image_fault(image: &str) -> Option<&'static str> {
     {
         return find_image_fault(&format!("registry.example/{path}"));
     }
+
     if image.contains(char::is_whitespace) {
         Some("contains a space")
     } else if image.contains("://") {

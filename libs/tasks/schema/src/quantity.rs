@@ -37,6 +37,7 @@ impl Quantity {
             b'+' => (false, &text[1..]),
             _ => (false, text),
         };
+
         let end = rest
             .find(|c: char| !c.is_ascii_digit() && c != '.')
             .unwrap_or(rest.len());
@@ -46,6 +47,7 @@ impl Quantity {
         {
             return None;
         }
+
         let (factor, power) = parse_suffix(suffix)?;
         let digits = format!("{whole}{fraction}").parse::<i128>().ok()?;
         let places = i32::try_from(fraction.len()).ok()?;

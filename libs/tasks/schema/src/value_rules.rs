@@ -489,6 +489,7 @@ pub fn add_value_rules(types: &mut BTreeMap<String, TypeSchema>) {
             .expect("the tables name fields of the release");
         schema.values_allowed = values.iter().map(|v| Value::from(*v)).collect();
     }
+
     for &(name, fields, least, most) in RANGES {
         let schema = find_type_mut(types, name);
         for &field in fields {
@@ -499,6 +500,7 @@ pub fn add_value_rules(types: &mut BTreeMap<String, TypeSchema>) {
             field.range = Some(Range { least, most });
         }
     }
+
     for &(name, fields, required) in UNIONS {
         let schema = find_type_mut(types, name);
         let all = schema.fields.keys().filter(|f| *f != "name").cloned();

@@ -92,6 +92,7 @@ pub fn create_outcome_bodies(outcome: &Outcome) -> Vec<FactBody> {
     let kept = kept.clone();
     let problems = problem::limit_problems(outcome.problems.clone());
     let objects = limit_objects(outcome.objects.clone());
+
     match ending {
         Ending::Applied => vec![FactBody::Applied {
             observed_version,
@@ -184,6 +185,7 @@ async fn read_command_facts(
     let Some(command) = command else {
         return Ok(vec![]);
     };
+
     let mut facts = vec![command.to_fact()];
     facts.extend(
         acceptance
@@ -208,6 +210,7 @@ async fn read_acceptance(
     if !existing.report || !existing.rendered {
         return Ok(vec![]);
     }
+
     let (report, rendered) = tokio::try_join!(
         records.read_report(key, revision),
         records.read_rendered(key, revision)
@@ -215,6 +218,7 @@ async fn read_acceptance(
     let (Some(report), Some(rendered)) = (report, rendered) else {
         return Ok(vec![]);
     };
+
     let started = existing.notes.then(|| create_start_body(&rendered));
     Ok([
         Some(create_validation_body(&rendered, report.problems)),

@@ -131,6 +131,7 @@ impl TaskFinder<'_> {
                 .filter(|id| format_digits(*id).ends_with(suffix))
                 .collect();
         }
+
         match found.as_slice() {
             [] => Ok(None),
             [id] => Ok(Some(*id)),

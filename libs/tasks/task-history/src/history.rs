@@ -356,12 +356,14 @@ impl<'a> History<'a> {
             if !may_supersede {
                 continue;
             }
+
             if existing.rendered {
                 return Ok(Some(SupersedingCommand {
                     revision,
                     deletion: None,
                 }));
             }
+
             let deletion = self
                 .command(revision)
                 .await?

@@ -31,6 +31,7 @@ impl History<'_> {
         let Some((pruned_at, pruned)) = self.find_last_prune(&all).await? else {
             return Ok(BTreeSet::new());
         };
+
         let live = pruned.live.unwrap_or(pruned_at);
         let mut kept: BTreeSet<Revision> = all.iter().copied().take(count).chain([live]).collect();
         kept.extend(all.iter().filter(|revision| **revision >= pruned_at));
@@ -42,11 +43,13 @@ impl History<'_> {
         );
         kept.extend(self.find_followed(&all).await?);
         self.add_lasting(&mut kept, &pruned).await?;
+
         for revision in kept.clone() {
             if let Some(command) = self.command(revision).await? {
                 kept.extend(self.follow_reverts(command).await?.1);
             }
         }
+
         Ok(all
             .into_iter()
             .filter(|revision| !kept.contains(revision))
@@ -81,6 +84,7 @@ impl History<'_> {
             let Some(command) = self.command(*revision).await? else {
                 continue;
             };
+
             match command.action {
                 Action::Revert { .. } => {
                     reverts.push((*revision, self.follow_reverts(command).await?.0.revision))
@@ -152,6 +156,7 @@ fn list_lasting(rendered: &Rendered, unpruned: &[ObjectRef]) -> Vec<String> {
         .iter()
         .map(|server| format!("server {server}"))
         .collect();
+
     for manifest in rendered.objects.iter().map(|object| &object.manifest) {
         let [kind, namespace, name] =
             ["/kind", "/metadata/namespace", "/metadata/name"].map(|pointer| {
@@ -166,6 +171,7 @@ fn list_lasting(rendered: &Rendered, unpruned: &[ObjectRef]) -> Vec<String> {
         }) {
             lasting.push(format!("object {kind} {namespace} {name}"));
         }
+
         let templates = manifest["spec"]["volumeClaimTemplates"]
             .as_array()
             .into_iter()
@@ -176,5 +182,6 @@ fn list_lasting(rendered: &Rendered, unpruned: &[ObjectRef]) -> Vec<String> {
             }),
         );
     }
+
     lasting
 }

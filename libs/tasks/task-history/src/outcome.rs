@@ -62,6 +62,7 @@ pub async fn create_rejection(
                 .await?
         }
     };
+
     let (live, kept, finished_jobs) =
         earlier.map_or_else(Default::default, |o| (o.live, o.kept, o.finished_jobs));
     Ok(Outcome {

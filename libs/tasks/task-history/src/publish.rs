@@ -94,12 +94,14 @@ pub async fn republish_lost(
     if lost.is_empty() || is_backlogged(bus).await? {
         return Ok(());
     }
+
     let given_up = find_given_up_commands(bus).await?;
     for (key, revisions) in lost {
         let last_given_up = revisions
             .iter()
             .rposition(|revision| given_up.contains(&(key.id, *revision)));
         let later = &revisions[last_given_up.map_or(0, |index| index + 1)..];
+
         match republish_commands(bus, records, key, later).await {
             // One invalid record must not stop the commands of other tasks.
             Err(RepublishError::Records(error @ blobs::Error::Corrupt { .. })) => {

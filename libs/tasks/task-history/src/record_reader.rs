@@ -137,6 +137,7 @@ impl History<'_> {
         let Some(latest) = self.last_command().await? else {
             return Ok(None);
         };
+
         let Options {
             restart,
             rotate_credentials,
@@ -151,6 +152,7 @@ impl History<'_> {
         let gives_up = is_repeat && !is_healthy(self.outcome(latest.revision).await?);
         let current = self.rendered(latest.revision).await?;
         let unwanted = if gives_up { None } else { current };
+
         let mut outcomes = RecordReader::for_outcomes(self);
         for revision in self.accepted_below(latest.revision) {
             if is_healthy(outcomes.read(revision).await?)

@@ -53,6 +53,7 @@ impl LogExcerpt {
             .lines()
             .rev()
             .flat_map(|line| split_log_line(line).into_iter().rev());
+
         let mut lines = vec![];
         let mut room = MAX_LOG_EXCERPT_BYTES;
         for line in newest_first.take(MAX_LINES) {
@@ -70,6 +71,7 @@ impl LogExcerpt {
             lines.push(line);
         }
         lines.reverse();
+
         let object = status.object.clone();
         let reason = status.reason.clone();
         (!lines.is_empty()).then_some(Self {
@@ -111,6 +113,7 @@ impl LogExcerpts {
         } else {
             vec![]
         };
+
         excerpts.retain(|excerpt| {
             let has_failed = status.state == State::Failed
                 && problems

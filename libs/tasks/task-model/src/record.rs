@@ -253,6 +253,7 @@ impl Command {
                 delete_at,
             }),
         };
+
         let body = match &self.action {
             Action::Apply { sources } => submitted(
                 CommandKind::Apply,
@@ -274,6 +275,7 @@ impl Command {
             }
             Action::Delete => FactBody::RollbackRequested { actor: actor() },
         };
+
         let tenant = self.tenant.clone();
         let task = self.task;
         let name = self.name.clone();

@@ -31,6 +31,7 @@ pub fn suggest_command(status: &TaskStatus) -> Option<String> {
         if status.may_be_shortened() {
             return None;
         }
+
         let has_taken_over = status
             .revisions
             .iter()
@@ -45,5 +46,6 @@ pub fn suggest_command(status: &TaskStatus) -> Option<String> {
             status.name
         ));
     };
+
     (latest.to != Some(healthy) && !latest.take_over).then(|| format!("revert {}", status.name))
 }

@@ -59,6 +59,7 @@ impl Records {
                     Ok(())
                 }
             });
+
         stream::iter(edits)
             .buffer_unordered(CONCURRENT_READS)
             .try_collect()
@@ -76,6 +77,7 @@ impl Records {
             .blobs
             .list(AUDIT_LOG, after.as_deref(), limit + 1)
             .await?;
+
         let has_more = listed.len() > limit;
         listed.truncate(limit);
         let next = if has_more {
@@ -85,6 +87,7 @@ impl Records {
         } else {
             None
         };
+
         let reads = listed
             .into_iter()
             .map(|blob| async move { skip_invalid(self.blobs.read_json(&blob.key).await) });

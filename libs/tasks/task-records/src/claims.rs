@@ -132,6 +132,7 @@ impl Records {
         let mut last = None::<(u32, Timestamp)>;
         let mut skipped = 0_u32;
         let mut has_passed_end = false;
+
         // Thousands of tasks may have had the name, one after the other. Their claims are numbered without gaps, so a
         // list may skip some: twice as many each time until there are none after them, then half as many.
         loop {
@@ -150,6 +151,7 @@ impl Records {
                 None if skipped == 0 => return Ok(last),
                 None => has_passed_end = true,
             }
+
             let page_size = MAX_KEYS_PER_LIST as u32;
             skipped = if !has_passed_end {
                 page_size.max(2 * skipped)
@@ -200,6 +202,7 @@ impl Records {
                 Some(holder) if Some(holder) != from => return Ok(NameClaim::Taken(holder)),
                 _ => {}
             }
+
             let number = last.map_or(0, |last| last.number) + 1;
             if self
                 .blobs
@@ -213,6 +216,7 @@ impl Records {
                 return Ok(NameClaim::Claimed);
             }
         }
+
         Err(Error::Unavailable(format!(
             "the name `{name}` is being claimed by others; try again"
         )))
@@ -231,6 +235,7 @@ impl Records {
         if last.holder.is_some_and(|holder| holder != key.id) {
             return self.restore_first_claim(tenant, name).await;
         }
+
         let to_key = |number| keys::name_claim_key(tenant, name, number);
         self.blobs
             .delete_all((2..last.number).map(to_key).collect())
@@ -239,6 +244,7 @@ impl Records {
             self.blobs.delete(&to_key(last.number)).await?;
         }
         self.blobs.delete(&to_key(1)).await?;
+
         match self.find_last_claim(tenant, name).await? {
             Some(_) => self.restore_first_claim(tenant, name).await,
             None => Ok(()),
@@ -323,10 +329,12 @@ impl Records {
             revision,
             created: Some(now),
         };
+
         for _ in 0..MAX_ATTEMPTS {
             if self.blobs.create_json(&claim, &request).await? {
                 return Ok(IdempotencyClaim::New);
             }
+
             let stored = self.blobs.read_json::<IdempotencyRecord>(&claim).await?;
             let created = stored.as_ref().and_then(|stored| stored.created);
             if let Some(created) =
@@ -335,6 +343,7 @@ impl Records {
                 self.replace_expired_key(&claim, created, &request).await?;
                 continue;
             }
+
             match stored {
                 Some(stored) if stored == request => return Ok(IdempotencyClaim::New),
                 Some(stored) => {
@@ -352,6 +361,7 @@ impl Records {
                 None => {}
             }
         }
+
         Err(Error::Unavailable(
             "the idempotency key was changed concurrently; try again".to_owned(),
         ))

@@ -124,6 +124,7 @@ impl Records {
             .iter()
             .map(|entry| format!("{}{}", keys::REVOKED_NOTES, &entry.key[revoked.len()..]));
         self.blobs.delete_all(notes.collect()).await?;
+
         self.delete_receivers(tenant).await?;
         self.erase_namespace_claims(tenant).await?;
         self.blobs
@@ -133,6 +134,7 @@ impl Records {
             .await?;
         self.delete_version_histories(self.list_version_histories(tenant).await?)
             .await?;
+
         let of_tasks = [
             keys::LOGS,
             keys::SECRETS,
@@ -149,6 +151,7 @@ impl Records {
                 .delete_folder(&format!("{prefix}{tenant}/"))
                 .await?;
         }
+
         for prefix in [
             keys::tasks_prefix(tenant),
             keys::names_prefix(tenant),

@@ -73,6 +73,7 @@ impl Records {
                 }
                 due.push(expiry);
             }
+
             if page.len() < PAGE_SIZE {
                 return Ok((due, None));
             }

@@ -79,6 +79,7 @@ impl Records {
                     return Ok(NamespaceClaim::BeingClaimed(holder.clone()));
                 }
             }
+
             let number = last.map_or(0, |last| last.number) + 1;
             // `self.create` would also return `true` for an identical claim of another request, but callers must know
             // which request made the claim.
@@ -93,6 +94,7 @@ impl Records {
                 return Ok(NamespaceClaim::Claimed);
             }
         }
+
         Err(Error::Unavailable(format!(
             "the namespace `{namespace}` is being claimed by others; try again"
         )))
@@ -171,6 +173,7 @@ impl Records {
                 )?;
                 holders.push(stored.flatten().and_then(|stored| stored.tenant));
             }
+
             let Some(own) = holders
                 .iter()
                 .rposition(|holder| holder.as_ref() == Some(tenant))
@@ -186,6 +189,7 @@ impl Records {
                 self.blobs.delete(&own).await?;
                 continue;
             }
+
             for (claim, _) in claims
                 .iter()
                 .zip(&holders)
@@ -216,6 +220,7 @@ impl Records {
         else {
             return Ok(None);
         };
+
         let claim = self
             .blobs
             .read_json::<StoredNamespaceClaim>(&entry.key)

@@ -41,6 +41,7 @@ impl Records {
                 };
                 self.seal_task(task, redact_source, redact_rendered)
             });
+
             let counts: Vec<usize> = tasks
                 .buffer_unordered(CONCURRENT_TASKS)
                 .try_collect()

@@ -54,6 +54,7 @@ impl Records {
         if let Some(name) = name {
             self.erase_name_claims(key, name).await?;
         }
+
         let single = [
             keys::LOGS,
             keys::SECRETS,
@@ -68,6 +69,7 @@ impl Records {
             )
             .await?;
         self.delete_task_keys(key).await?;
+
         let last = self
             .list_existing_records(key)
             .await?
@@ -101,6 +103,7 @@ impl Records {
                 _ => {}
             }
         }
+
         self.blobs.delete_all(commands).await?;
         self.blobs.delete_all(others).await
     }

@@ -108,6 +108,7 @@ impl Records {
         if !body.starts_with(SEALED_START) {
             return decode(name, &body).map(Some);
         }
+
         let SealedRecord {
             sealed,
             key,

@@ -68,6 +68,7 @@ impl Records {
                     self.blobs.delete(&entry.key).await?;
                 }
             }
+
             if page.len() < MAX_KEYS_PER_LIST {
                 return Ok(());
             }

@@ -93,6 +93,7 @@ impl Records {
                 break;
             }
         }
+
         let expired = purged
             .into_iter()
             .filter(|(_, marked)| is_older(now, *marked, PURGE_MARKER_LIFETIME));
@@ -102,6 +103,7 @@ impl Records {
         if let Err(error) = self.sweep_deletions(now).await {
             tracing::warn!(%error, "could not shorten the index of deletions; the next sweep tries again");
         }
+
         for prefix in [
             keys::SECRETS,
             keys::TASK_KEYS,
@@ -176,11 +178,13 @@ impl Sweep<'_> {
                         .add(part, entry.modified);
                 }
             }
+
             after = next_page_start(page);
             if after.is_none() {
                 break;
             }
         }
+
         match open {
             Some((id, existing)) => skip_invalid(self.sweep_task(id, &existing).await).map(drop),
             None => Ok(()),
@@ -195,6 +199,7 @@ impl Sweep<'_> {
         if self.report_limits(id, existing) {
             return Ok(());
         }
+
         let abandoned = |c: &ExistingRecords| {
             c.is_unprocessed() && is_older(self.now, c.modified, ABANDONED_AFTER)
         };
@@ -205,6 +210,7 @@ impl Sweep<'_> {
             self.report_lost(id, existing);
             return Ok(());
         };
+
         let all_abandoned = existing.values().all(abandoned);
         let key = TaskKey {
             tenant: self.tenant.clone(),
@@ -215,6 +221,7 @@ impl Sweep<'_> {
         if self.records.list_existing_records(&key).await? != *existing {
             return Ok(());
         }
+
         if all_abandoned {
             return self.remove_task(key, existing).await;
         }
@@ -244,6 +251,7 @@ impl Sweep<'_> {
             tenant: self.tenant.clone(),
             id,
         };
+
         // Only a deletion has an outcome and no report.
         let deletion = existing
             .values()
@@ -255,6 +263,7 @@ impl Sweep<'_> {
             self.report.purges.push(key());
             return true;
         }
+
         if self
             .limits
             .revisions
@@ -289,6 +298,7 @@ impl Sweep<'_> {
             .read_command(&key, 1)
             .await?
             .map(|command| command.name);
+
         self.records.note_deletion(key.id).await?;
         for revision in existing.keys().rev() {
             self.records
@@ -296,6 +306,7 @@ impl Sweep<'_> {
                 .delete(&keys::record_key(&key, *revision, keys::COMMAND))
                 .await?;
         }
+
         let id = key.id;
         self.report.tasks.push(key);
         match name {
@@ -330,6 +341,7 @@ impl Sweep<'_> {
                     self.report.idempotency_keys += 1;
                 }
             }
+
             after = next_page_start(page);
             if after.is_none() {
                 return Ok(());
@@ -363,6 +375,7 @@ impl Sweep<'_> {
         let Some((name, number)) = keys::parse_name_claim_key(&entry.key) else {
             return Ok(());
         };
+
         let last = self
             .records
             .read_last_name_claim(&self.tenant, &name)
@@ -373,6 +386,7 @@ impl Sweep<'_> {
         else {
             return Ok(());
         };
+
         let key = TaskKey {
             tenant: self.tenant.clone(),
             id,

@@ -144,12 +144,14 @@ impl Records {
         let mut report = RewrapReport::default();
         let mut entries = self.blobs.list(TASK_KEYS, None, usize::MAX).await?;
         entries.extend(self.blobs.list(RECEIVER_SECRETS, None, usize::MAX).await?);
+
         for entry in entries {
             let wrapped = skip_invalid(self.blobs.read_json::<String>(&entry.key).await)?.flatten();
             let Some(wrapped) = wrapped.filter(|wrapped| !keys.is_current(&entry.key, wrapped))
             else {
                 continue;
             };
+
             match keys
                 .open_text(&entry.key, wrapped)
                 .and_then(|key| keys.wrap_text(&entry.key, &key))

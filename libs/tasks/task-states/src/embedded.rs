@@ -120,6 +120,7 @@ impl EmbeddedStateStore {
             tokio::pin!(woken);
             // Registers before the read, so that no later change is missed.
             woken.as_mut().enable();
+
             let status = self.shared.read_status(key)?;
             if status.as_ref().map_or(0, |s| s.version) != version {
                 return Ok(status);

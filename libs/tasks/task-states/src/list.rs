@@ -32,6 +32,7 @@ pub(crate) async fn read_page(
     } else {
         limit
     };
+
     while examined < MAX_EXAMINED_TASKS.max(limit) {
         // The additional id reveals whether there is another page.
         let ids = index.list_ids(next, batch + 1).await?;
@@ -43,6 +44,7 @@ pub(crate) async fn read_page(
             next = Some(*id);
             tasks.extend(status.filter(|s| state.is_none_or(|wanted| s.state == wanted)));
         }
+
         if ids.len() <= batch {
             return Ok(TaskStatusPage { tasks, next: None });
         }

@@ -87,6 +87,7 @@ impl RedisStateStore {
                         ))
                     })?
             };
+
             let result = measure(operation, within).await;
             self.log_outage(operation, result.as_ref().err());
             result
@@ -199,12 +200,14 @@ impl StateStore for RedisStateStore {
             let mut changed = pin!(change.notified());
             // Registers before the check, so that no later change is missed.
             changed.as_mut().enable();
+
             let now = self
                 .run_operation("version", task::read_version(&self.client, key))
                 .await?;
             if now != version || Instant::now() >= deadline {
                 return self.read_status(key).await;
             }
+
             let pause = backoff.next_pause();
             // Continues with whichever comes first.
             let notified = tokio::time::timeout_at(deadline.min(Instant::now() + pause), changed)

@@ -140,6 +140,7 @@ impl FlatFact {
     fn read_submitted(&mut self) -> Result<FactBody, MissingField> {
         let command = require_field("command", self.command)?;
         let files = require_field("files", self.files)?;
+
         // Only reverts for new credentials have this field.
         let rotate_credentials = self.rotate_credentials.unwrap_or_default();
         let restart = self.restart.unwrap_or_default();
@@ -150,6 +151,7 @@ impl FlatFact {
             restart,
             rerun,
         });
+
         let take_over = self.take_over.unwrap_or_default();
         let context = CommandContext {
             provenance: self.provenance.take().unwrap_or_default(),
@@ -178,6 +180,7 @@ impl FlatFact {
         let observed = require_field("observed", self.observed)?;
         let health = require_field("health", self.health)?;
         let objects = self.take_objects()?;
+
         // Facts of 0.5.0 have the step only as the reason of the copy.
         let copies = objects
             .iter()
@@ -187,6 +190,7 @@ impl FlatFact {
                 .filter_map(|copy| TrialStep::parse(&copy.reason))
                 .min()
         });
+
         let after_failure = self.after_failure.unwrap_or_default();
         Ok(FactBody::Progress {
             observed_version: observed,

@@ -199,6 +199,7 @@ impl RevisionStatus {
                 State::RolledBack
             }
         };
+
         self.enter_state(state, fact);
     }
 

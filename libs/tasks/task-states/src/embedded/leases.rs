@@ -38,6 +38,7 @@ impl Leases {
             return None;
         }
         let taken_over = before.is_some();
+
         // Uses the clock, so that epochs also grow across restarts.
         let clock = u64::try_from(Timestamp::now().as_millisecond()).unwrap_or(0);
         let epoch = clock.max(table.last_epoch + 1);
@@ -50,6 +51,7 @@ impl Leases {
             },
         );
         table.remove_expired(now);
+
         Some(Lease {
             key: key.clone(),
             epoch,

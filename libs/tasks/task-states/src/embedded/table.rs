@@ -127,6 +127,7 @@ pub(super) fn read_status(
         key.id.uuid().as_bytes(),
         first
     ])?;
+
     let mut facts = Vec::<Fact>::new();
     let mut version = 0;
     while let Some(row) = rows.next()? {
@@ -138,6 +139,7 @@ pub(super) fn read_status(
             None => {}
         }
     }
+
     Ok(status::compute_status(&facts).map(|status| TaskStatus { version, ..status }))
 }
 

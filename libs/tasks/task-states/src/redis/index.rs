@@ -37,6 +37,7 @@ pub(super) async fn add_tasks(client: &Client, facts: &[&Fact]) -> Result<(), Er
             .or_default()
             .insert((fact.task, &fact.name));
     }
+
     let adds = by_tenant.into_iter().flat_map(|(tenant, tasks)| {
         let names = tasks
             .iter()
@@ -53,6 +54,7 @@ pub(super) async fn add_tasks(client: &Client, facts: &[&Fact]) -> Result<(), Er
             (suffixes_key(tenant), suffixes),
         ]
     });
+
     try_join_all(adds.map(|(key, members)| insert_members(client, key, members))).await?;
     Ok(())
 }
@@ -166,6 +168,7 @@ pub(super) async fn find_by_suffix(
         2,
     )
     .await?;
+
     Ok(found
         .iter()
         .filter_map(|digits| id_suffix::restore_id(digits))

@@ -153,7 +153,8 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
         );
     }
     let row_numbers = RowNumbers::find(&file, format, &expected, records.id_column())?;
-    if let Some(numbers) = row_numbers.as_ref().filter(|_| !options.keep_ids)
+    if !options.keep_ids
+        && let Some(numbers) = &row_numbers
         && !continues_last_cast(&journal, &file, format, &expected)?
     {
         numbers.refuse_used_ids(client, &name, &file).await?;
@@ -195,7 +196,9 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     if summary.is_empty() {
         return Err(empty_file(&options.file, format));
     }
-    if let Some(numbers) = row_numbers.filter(|_| summary.accepted > 0) {
+    if summary.accepted > 0
+        && let Some(numbers) = row_numbers
+    {
         numbers.wait_for_log(client, &name).await;
     }
     print_summary(&name, &summary, ui)?;

@@ -61,11 +61,12 @@ pub async fn find_similar_contest(client: &Client, name: &str) -> Option<String>
 pub fn cast_failure(error: Error) -> Failure {
     let lacks_scope = error.has_code("missing-scope");
     let failure = Failure::with_list_hint(error, "contest list");
-    match lacks_scope {
-        true => failure.hint(
+    if lacks_scope {
+        failure.hint(
             "the token may not cast ballots; an administrator creates one that may with \
              `{marea} token create --tenant NAME --scope ballots`",
-        ),
-        false => failure,
+        )
+    } else {
+        failure
     }
 }

@@ -63,16 +63,13 @@ impl ExpectedColumns<'_> {
         let fields = self
             .contest
             .and_then(|contest| contest.more.get("definition")?.get("fields")?.as_object());
-        let find_title = |field: &Value| {
-            field
-                .get("title")
-                .and_then(Value::as_str)
-                .map(str::to_owned)
-        };
         let mut labels: Vec<_> = fields
             .into_iter()
             .flatten()
-            .map(|(name, field)| (name.clone(), find_title(field)))
+            .map(|(name, field)| {
+                let title = field.get("title").and_then(Value::as_str);
+                (name.clone(), title.map(str::to_owned))
+            })
             .collect();
         let are_known = !labels.is_empty();
         labels.extend(COMMON_FIELDS.map(|name| (name.to_owned(), None)));
@@ -131,13 +128,12 @@ impl ExpectedColumns<'_> {
         let required = fields
             .map(|field| field.name.as_str())
             .chain(needs_voter.then_some("voter"));
-        let is_held = |name: &str| {
-            columns
-                .iter()
-                .any(|column| column.find_field() == Some(name))
-        };
         required
-            .filter(|name| !is_held(name))
+            .filter(|name| {
+                !columns
+                    .iter()
+                    .any(|column| column.find_field() == Some(*name))
+            })
             .map(|name| format!("`{name}`"))
             .collect()
     }

@@ -177,13 +177,11 @@ impl<'a> CastRecorder<'a> {
             return Ok(Repeat::Nothing);
         };
 
-        let is_within = |range: &Range<usize>| {
-            overlaps.iter().all(|(_, other)| {
-                matches!(other, Overlap::Whole(other) if range.start <= other.start && other.end <= range.end)
-            })
-        };
         let repeat = match overlap {
-            Overlap::Whole(range) if previous == PreviousCast::Nothing && is_within(range) => {
+            Overlap::Whole(range)
+                if previous == PreviousCast::Nothing
+                    && overlaps.iter().all(|(_, other)| is_within(other, range)) =>
+            {
                 if latest.accepted == AcceptedRows::All {
                     Repeat::Rows(latest.id.clone(), range.clone())
                 } else if overlaps.len() == 1 && latest.id == prefix(&self.source.file.digest) {
@@ -285,6 +283,11 @@ impl<'a> CastRecorder<'a> {
             "if these are the same ballots, {advice}. If they are other ballots, add `{option}`"
         ))
     }
+}
+
+/// Returns whether `overlap` is a whole earlier file that lies within `range`.
+fn is_within(overlap: &Overlap, range: &Range<usize>) -> bool {
+    matches!(overlap, Overlap::Whole(other) if range.start <= other.start && other.end <= range.end)
 }
 
 /// How a cast avoids counting the rows of another one again.

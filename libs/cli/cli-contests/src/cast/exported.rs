@@ -32,21 +32,11 @@ pub enum ExportColumn {
 /// Marks the columns of an export, if these are its names. A field may be called `verdict` or `time`, too, but then it
 /// has another column.
 pub fn find_export_columns(names: &[String], columns: &mut [Column], expected: &ColumnNames) {
-    let holds_no_field = |columns: &[Column], position: &usize| match &columns[*position] {
-        Column::Field(field) if expected.is_field(field) => {
-            columns
-                .iter()
-                .filter(|other| **other == columns[*position])
-                .count()
-                > 1
-        }
-        _ => true,
-    };
     let find = |columns: &[Column], name: &str| {
         names
             .iter()
             .position(|own| own == name)
-            .filter(|position| holds_no_field(columns, position))
+            .filter(|position| holds_no_field(columns, *position, expected))
     };
 
     let Some(verdict) = find(columns, "verdict") else {
@@ -67,6 +57,20 @@ pub fn find_export_columns(names: &[String], columns: &mut [Column], expected: &
             _ if name == REMOVED_COLUMN => *column = Column::Export(ExportColumn::Removed),
             _ => {}
         }
+    }
+}
+
+/// Returns whether the column at `position` is anything but the only column of a field.
+fn holds_no_field(columns: &[Column], position: usize, expected: &ColumnNames) -> bool {
+    match &columns[position] {
+        Column::Field(field) if expected.is_field(field) => {
+            columns
+                .iter()
+                .filter(|other| **other == columns[position])
+                .count()
+                > 1
+        }
+        _ => true,
     }
 }
 

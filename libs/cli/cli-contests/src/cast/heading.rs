@@ -83,9 +83,10 @@ impl Heading {
             return Err(refuse(Some(best.row.line)));
         }
         let best = candidates.swap_remove(position);
-        let mut next =
-            || read_row(reader, Dialect::UNKNOWN, lines).map_err(|e| unreadable(file.path(), &e));
-        while next()?.is_some_and(|row| row.line < best.row.line) {}
+        while read_row(reader, Dialect::UNKNOWN, lines)
+            .map_err(|e| unreadable(file.path(), &e))?
+            .is_some_and(|row| row.line < best.row.line)
+        {}
         if let Some((first, second)) = best.duplicate_field() {
             return Err(duplicate_column(&name.to_string(), first, second));
         }
@@ -173,34 +174,38 @@ fn list_candidates(file: &TextFile, names: &ColumnNames) -> Result<Vec<HeadingCa
 
 /// Returns the separator that splits the most rows into the same number of cells.
 fn guess_separator(rows: &[Row]) -> &'static [u8] {
-    let rate = |separators: &&'static [u8]| {
-        let dialect = Dialect {
-            separators,
-            spaced: true,
-        };
-        let table: Vec<Vec<String>> = rows
-            .iter()
-            .map(|row| read_cells(&String::from_utf8_lossy(&row.text), dialect))
-            .collect();
-        if is_column_of_lists(&table) {
-            return None;
-        }
-
-        let widths: Vec<usize> = table.iter().map(Vec::len).collect();
-        let count_equal = |width: &usize| widths.iter().filter(|other| *other == width).count();
-        let common = widths
-            .iter()
-            .filter(|width| **width > 1)
-            .map(|width| (count_equal(width), *width))
-            .max();
-        // Texts in a single column may contain any separator.
-        common.filter(|(count, _)| 2 * count > rows.len())
-    };
     SEPARATORS
         .chunks(1)
         .rev()
-        .max_by_key(rate)
+        .max_by_key(|separators| rate_separators(rows, separators))
         .expect("there are separators")
+}
+
+/// Returns how many rows have the most common width, and that width, if `separators` split most rows alike.
+fn rate_separators(rows: &[Row], separators: &'static [u8]) -> Option<(usize, usize)> {
+    let dialect = Dialect {
+        separators,
+        spaced: true,
+    };
+    let table: Vec<Vec<String>> = rows
+        .iter()
+        .map(|row| read_cells(&String::from_utf8_lossy(&row.text), dialect))
+        .collect();
+    if is_column_of_lists(&table) {
+        return None;
+    }
+
+    let widths: Vec<usize> = table.iter().map(Vec::len).collect();
+    let common = widths
+        .iter()
+        .filter(|width| **width > 1)
+        .map(|width| {
+            let count = widths.iter().filter(|other| *other == width).count();
+            (count, *width)
+        })
+        .max();
+    // Texts in a single column may contain any separator.
+    common.filter(|(count, _)| 2 * count > rows.len())
 }
 
 /// Returns true for one heading above lists of choices, such as `Luna;Sol`. It looks like a title above a table, but the
@@ -209,8 +214,10 @@ fn is_column_of_lists(table: &[Vec<String>]) -> bool {
     let [heading, first, later @ ..] = table else {
         return false;
     };
-    let is_repeated = |cell: &String| !cell.is_empty() && first.contains(cell);
-    let repeating = later.iter().filter(|row| row.iter().any(is_repeated));
+    let repeating = later.iter().filter(|row| {
+        row.iter()
+            .any(|cell| !cell.is_empty() && first.contains(cell))
+    });
     heading.len() == 1 && 2 * repeating.count() > later.len()
 }
 
@@ -230,29 +237,23 @@ fn find_heading(
         let position = rows
             .iter()
             .position(|row| !row.is_comment() && 2 * row.known > width)?;
-        let is_number = |name: &&String| {
+        let has_number = rows[position].names.iter().any(|name| {
             name.replace(',', ".")
                 .parse::<f64>()
                 .is_ok_and(f64::is_finite)
-        };
-        return rows[position]
-            .names
-            .iter()
-            .find(is_number)
-            .is_none()
-            .then_some(position);
+        });
+        return (!has_number).then_some(position);
     }
-    let is_complete = |row: &HeadingCandidate| {
-        let is_comment = row.is_comment() && !row.list_unknown(names).is_empty();
-        row.known > 0 && !is_comment && expected.list_missing_fields(&row.columns).is_empty()
-    };
     let most = rows
         .iter()
         .map(|row| row.known)
         .max()
         .filter(|most| *most > 0)?;
     rows.iter()
-        .position(is_complete)
+        .position(|row| {
+            let is_comment = row.is_comment() && !row.list_unknown(names).is_empty();
+            row.known > 0 && !is_comment && expected.list_missing_fields(&row.columns).is_empty()
+        })
         .or_else(|| rows.iter().position(|row| row.known == most))
 }
 
@@ -271,11 +272,6 @@ impl HeadingCandidate {
     /// Reads a row with the separator that gives the most known columns; if several give as many, with the first.
     fn new(row: Row, separators: &[&'static [u8]], expected: &ColumnNames) -> Self {
         let text = String::from_utf8_lossy(&row.text);
-        let is_known = |column: &&Column| match column {
-            Column::Field(name) => !expected.are_known || expected.is_field(name),
-            Column::Ignored | Column::Export(_) | Column::Place(_) => true,
-            Column::Unnamed => false,
-        };
         let readings = separators.iter().map(|separator| {
             let dialect = Dialect::of_heading(&text, separator);
             let names = read_cells(&text, dialect);
@@ -286,7 +282,14 @@ impl HeadingCandidate {
             if expected.are_known {
                 find_export_columns(&names, &mut columns, expected);
             }
-            let known = columns.iter().filter(is_known).count();
+            let known = columns
+                .iter()
+                .filter(|column| match column {
+                    Column::Field(name) => !expected.are_known || expected.is_field(name),
+                    Column::Ignored | Column::Export(_) | Column::Place(_) => true,
+                    Column::Unnamed => false,
+                })
+                .count();
             (dialect, names, columns, known)
         });
         let (dialect, names, columns, known) = readings
@@ -308,9 +311,10 @@ impl HeadingCandidate {
 
     /// Returns true if the row begins with `#` or `//`. A column may be called `#`.
     fn is_comment(&self) -> bool {
-        let is_marked =
-            |cell: &String| cell.starts_with("//") || (cell.starts_with('#') && cell != "#");
-        self.names.first().is_some_and(is_marked) || self.names == ["#"]
+        self.names
+            .first()
+            .is_some_and(|cell| cell.starts_with("//") || (cell.starts_with('#') && cell != "#"))
+            || self.names == ["#"]
     }
 
     /// Returns true if another row would be a ballot below this heading, so that skipping it could lose one. A single

@@ -254,17 +254,18 @@ impl Journal {
 
     /// Returns the ids of the casts of which it lists ballots.
     pub fn list_cast_ids(&self) -> Result<Vec<String>, Failure> {
+        self.query_cast_ids().map_err(|e| self.failure(&e))
+    }
+
+    fn query_cast_ids(&self) -> rusqlite::Result<Vec<String>> {
         let query = format!(
             "SELECT digest FROM casts WHERE {TARGET_CONDITION} AND EXISTS (SELECT 1 FROM ballots WHERE cast_id = casts.id)"
         );
-        let read = || -> rusqlite::Result<Vec<String>> {
-            let mut statement = self.database.prepare(&query)?;
-            let digests = statement.query_map([&self.contest, &self.installation], |row| {
-                row.get::<_, String>(0)
-            })?;
-            digests.map(|digest| Ok(prefix(&digest?))).collect()
-        };
-        read().map_err(|e| self.failure(&e))
+        let mut statement = self.database.prepare(&query)?;
+        let digests = statement.query_map([&self.contest, &self.installation], |row| {
+            row.get::<_, String>(0)
+        })?;
+        digests.map(|digest| Ok(prefix(&digest?))).collect()
     }
 
     /// Returns the prefix of every generated id.

@@ -55,25 +55,29 @@ fn split_heading(heading: &str) -> Option<(Vec<String>, usize)> {
     }
 
     let mut words = Vec::from_iter(spaced.split_whitespace().map(str::to_owned));
-    let parse = |word: &str| {
-        let in_words = ORDINALS.iter().position(|names| names.contains(&word));
-        in_words
-            .map(|position| position + 1)
-            .or_else(|| word.parse().ok())
-    };
     let (at, place) = words
         .iter()
         .enumerate()
         .rev()
-        .find_map(|(at, word)| Some((at, parse(word)?)))?;
+        .find_map(|(at, word)| Some((at, parse_ordinal(word)?)))?;
     words.remove(at);
     (1..=MAX_VALUES).contains(&place).then_some((words, place))
 }
 
+/// Parses a place that is written in words or in digits.
+fn parse_ordinal(word: &str) -> Option<usize> {
+    let in_words = ORDINALS.iter().position(|names| names.contains(&word));
+    in_words
+        .map(|position| position + 1)
+        .or_else(|| word.parse().ok())
+}
+
 /// Returns the words of a text that tell its field from others.
 fn drop_common_words<'w>(words: impl IntoIterator<Item = &'w str>) -> String {
-    let is_common = |word: &&str| CHOICE_WORDS.contains(word) || FILLER_WORDS.contains(word);
-    Vec::from_iter(words.into_iter().filter(|word| !is_common(word))).join(" ")
+    let uncommon = words
+        .into_iter()
+        .filter(|word| !CHOICE_WORDS.contains(word) && !FILLER_WORDS.contains(word));
+    Vec::from_iter(uncommon).join(" ")
 }
 
 impl PlaceColumn {
@@ -86,21 +90,9 @@ impl PlaceColumn {
         let (words, place) = split_heading(heading)?;
         let wanted = drop_common_words(words.iter().map(String::as_str));
 
-        let is_named = |field: &&Arc<BallotField>| {
-            [Some(&field.name), field.title.as_ref()]
-                .into_iter()
-                .flatten()
-                .any(|label| {
-                    let label = String::from_iter(fold_accents(label));
-                    let own = drop_common_words(
-                        label.split(|character: char| !character.is_alphanumeric()),
-                    );
-                    find_label(std::iter::once((own.trim(), None)), &wanted).is_some()
-                })
-        };
         let field = match ranked {
             [only] if wanted.is_empty() => only,
-            _ => ranked.iter().find(is_named)?,
+            _ => ranked.iter().find(|field| is_named(field, &wanted))?,
         };
         Some(Self {
             field: field.name.clone(),
@@ -153,6 +145,19 @@ impl PlaceColumn {
     }
 }
 
+/// Returns whether the name or the title of `field`, without its common words, is `wanted`.
+fn is_named(field: &BallotField, wanted: &str) -> bool {
+    [Some(&field.name), field.title.as_ref()]
+        .into_iter()
+        .flatten()
+        .any(|label| {
+            let label = String::from_iter(fold_accents(label));
+            let own =
+                drop_common_words(label.split(|character: char| !character.is_alphanumeric()));
+            find_label(std::iter::once((own.trim(), None)), wanted).is_some()
+        })
+}
+
 /// Returns a field whose columns are not the places from 1 on, each once, or that also has a column of its own. Columns
 /// such as `12`, `10` and `8` are points, and no places.
 pub fn find_misnumbered(columns: &[Column]) -> Option<&str> {
@@ -161,7 +166,7 @@ pub fn find_misnumbered(columns: &[Column]) -> Option<&str> {
         _ => None,
     });
 
-    let is_misnumbered = |field: &&str| {
+    places.clone().map(|own| own.field.as_str()).find(|field| {
         let mut numbers = Vec::from_iter(
             places
                 .clone()
@@ -171,9 +176,5 @@ pub fn find_misnumbered(columns: &[Column]) -> Option<&str> {
         numbers.sort_unstable();
         !numbers.iter().copied().eq(1..=numbers.len())
             || columns.contains(&Column::Field((*field).to_owned()))
-    };
-    places
-        .clone()
-        .map(|own| own.field.as_str())
-        .find(is_misnumbered)
+    })
 }

@@ -168,9 +168,13 @@ impl Records {
 
     /// Returns true if a table has one column per place of this field.
     pub fn has_places_of(&self, field: &str) -> bool {
-        let is_place =
-            |column: &Column| matches!(column, Column::Place(place) if place.field == field);
-        matches!(&self.source, Source::Table(_, heading) if heading.columns.iter().any(is_place))
+        let Source::Table(_, heading) = &self.source else {
+            return false;
+        };
+        heading
+            .columns
+            .iter()
+            .any(|column| matches!(column, Column::Place(place) if place.field == field))
     }
 
     /// Returns true if the first column of a table has no name, so that numbers in it are skipped.
@@ -290,11 +294,12 @@ fn read_array(reader: impl io::Read) -> io::Result<Vec<Box<RawValue>>> {
         ));
     }
     let is_array = bytes.trim_ascii_start().first() == Some(&b'[');
-    let read = match is_array {
-        true => serde_json::from_slice(&bytes),
-        false => serde_json::Deserializer::from_slice(&bytes)
+    let read = if is_array {
+        serde_json::from_slice(&bytes)
+    } else {
+        serde_json::Deserializer::from_slice(&bytes)
             .into_iter()
-            .collect(),
+            .collect()
     };
     read.map_err(|e| io::Error::other(format!("expected JSON: {e}{}", name_cause(&bytes, &e))))
 }
@@ -308,11 +313,13 @@ fn name_cause(json: &[u8], error: &serde_json::Error) -> String {
     let rest = line
         .get(error.column().saturating_sub(1)..)
         .unwrap_or_default();
-    let first = rest
-        .utf8_chunks()
-        .next()
-        .and_then(|chunk| chunk.valid().chars().next())
-        .filter(|_| error.is_syntax());
+    let first = if error.is_syntax() {
+        rest.utf8_chunks()
+            .next()
+            .and_then(|chunk| chunk.valid().chars().next())
+    } else {
+        None
+    };
     let cause = match first {
         Some('`') => "remove the lines with ```, which are Markdown".to_owned(),
         Some('/' | '#') => "JSON has no comments".to_owned(),

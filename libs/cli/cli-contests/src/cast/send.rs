@@ -265,9 +265,10 @@ impl BallotSender {
             let to = request.ballots.len().min(from + self.size);
             let ballots = request.json(from, to);
             let contest = &self.contest_name;
-            let (answer, is_refused) = match none_accepted && from == 0 {
-                true => cast_first(&self.client, contest, ballots).await,
-                false => (self.client.cast(contest, ballots).await, false),
+            let (answer, is_refused) = if none_accepted && from == 0 {
+                cast_first(&self.client, contest, ballots).await
+            } else {
+                (self.client.cast(contest, ballots).await, false)
             };
             if is_refused {
                 // If they stayed listed, the user could not correct and cast the file without choosing `--rows`.

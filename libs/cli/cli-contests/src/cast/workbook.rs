@@ -152,7 +152,11 @@ fn convert_sheet(workbook: &mut Workbook, sheet: &str, path: &Path) -> Result<St
                 &XlsxError::Unexpected("a cell is out of place"),
             ));
         }
-        let first_column = last_column.filter(|_| row == last_row).unwrap_or(0);
+        let first_column = if row == last_row {
+            last_column.unwrap_or(0)
+        } else {
+            0
+        };
         table.extend(iter::repeat_n('\n', (row - last_row) as usize));
         table.extend(iter::repeat_n(',', (column - first_column) as usize));
         table += &csv_line([text.as_str()]);

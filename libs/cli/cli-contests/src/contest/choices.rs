@@ -37,26 +37,25 @@ pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> Co
             &contest,
             "change the choice in `values`, and add `renamed: {OLD: NEW}` to its field",
         )?;
-        let replace = |value: &String| {
-            if is_same_text(value, old) {
-                new.clone()
-            } else {
-                value.clone()
-            }
-        };
         store_change(client, name, |current| {
-            current.rename(
-                &current.title,
-                &field.name,
-                &list_values(current, field).map(replace).collect::<Vec<_>>(),
-            )
+            let values: Vec<_> = list_values(current, field)
+                .map(|value| {
+                    if is_same_text(value, old) {
+                        new.clone()
+                    } else {
+                        value.clone()
+                    }
+                })
+                .collect();
+            current.rename(&current.title, &field.name, &values)
         })
         .await?;
     }
     let report = json!({ "contest": name, "field": field.name, "old": old, "new": new });
-    let sentence = match old == new {
-        true => format!("`{old}` has its own name in {name}"),
-        false => format!("renamed `{old}` to `{new}` in {name}; it keeps its votes"),
+    let sentence = if old == new {
+        format!("`{old}` has its own name in {name}")
+    } else {
+        format!("renamed `{old}` to `{new}` in {name}; it keeps its votes")
     };
     Ok(ui.print_result(&report, name, escape_controls(&sentence))?)
 }
@@ -140,15 +139,16 @@ pub async fn remove_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui
     let (contest, definition) =
         check_answer(client, name, client.contest_defined(name).await).await?;
     let field = find_field(client, &definition, choice, options.field.as_ref()).await?;
-    let (change, subject) = match field.is_typed() {
-        true => (
+    let (change, subject) = if field.is_typed() {
+        (
             "add the text to a list `removed` of its field",
             "the text".to_owned(),
-        ),
-        false => (
+        )
+    } else {
+        (
             "move the choice from `values` to a list `removed` of its field",
             format!("`{choice}`"),
-        ),
+        )
     };
     refuse_file_contest(&contest, change)?;
     store_change(client, name, |current| {

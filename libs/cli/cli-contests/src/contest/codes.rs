@@ -25,8 +25,13 @@ pub async fn run(client: &Client, options: &CodesOptions, ui: &mut Ui) -> Comman
         );
     }
     if matches!(ui.format, OutputFormat::Json | OutputFormat::Yaml) {
-        let describe = |(number, code): (u32, &String)| json!({ "number": number, "code": code, "address": format!("{base_url}{}", code_path(contest, code)) });
-        let codes: Vec<_> = (options.from..).zip(&codes).map(describe).collect();
+        let codes: Vec<_> = (options.from..)
+            .zip(&codes)
+            .map(|(number, code)| {
+                let address = format!("{base_url}{}", code_path(contest, code));
+                json!({ "number": number, "code": code, "address": address })
+            })
+            .collect();
         return Ok(ui
             .print_json_or_yaml(&json!({ "contest": contest, "codes": codes }))
             .map(drop)?);

@@ -193,7 +193,11 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
             "string",
         );
         columns.push(PanelColumn {
-            mappings: map_colors(definition, *field).filter(|_| is_chart),
+            mappings: if is_chart {
+                map_colors(definition, *field)
+            } else {
+                None
+            },
             ..column
         });
     }
@@ -229,9 +233,10 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
         definition.name, tally.name
     );
     // The plugin tries GJSON before JSONata, so only GJSON is safe.
-    let rows = match is_chart {
-        true => format!("tallies.{}.rows", tally.name),
-        false => format!("tallies.{}.[rows,without_value].@flatten", tally.name),
+    let rows = if is_chart {
+        format!("tallies.{}.rows", tally.name)
+    } else {
+        format!("tallies.{}.[rows,without_value].@flatten", tally.name)
     };
     let mut panel = build_panel(&url, &rows, &columns);
     let explanation = definition.explain_tally(tally);
@@ -254,13 +259,15 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
 /// Returns the colors that the listed values of a field have on Marea's own pages.
 fn map_colors(definition: &Definition, field: usize) -> Option<Value> {
     let values = definition.fields[field].field_type.values();
-    let color = |value: &String| {
-        (
-            value.clone(),
-            json!({ "color": format_color(definition.choose_color(field, value)) }),
-        )
-    };
-    (!values.is_empty()).then(|| Value::Object(values.iter().map(color).collect()))
+    if values.is_empty() {
+        return None;
+    }
+
+    let colors = values.iter().map(|value| {
+        let color = format_color(definition.choose_color(field, value));
+        (value.clone(), json!({ "color": color }))
+    });
+    Some(Value::Object(colors.collect()))
 }
 
 fn has_times(definition: &Definition, tally: &Tally) -> bool {

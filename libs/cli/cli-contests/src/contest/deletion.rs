@@ -163,7 +163,11 @@ async fn search_judge(
             "`{typed}` fits several judges; name one of {list}"
         ))));
     }
-    Ok(voters.pop_first().filter(|_| voters.is_empty()))
+    if voters.len() == 1 {
+        Ok(voters.pop_first())
+    } else {
+        Ok(None)
+    }
 }
 
 fn describe_forgotten(

@@ -201,11 +201,10 @@ pub fn generate(options: &GenerateOptions, ui: &mut Ui) -> CommandResult {
     };
     let count = usize::try_from(options.count).unwrap_or(usize::MAX);
     // A JSON array with an element that is not JSON would be unreadable as a whole.
-    let fits = |line: &GeneratedLine| {
-        options.format != FileFormat::Json || !matches!(line, GeneratedLine::Broken(_))
-    };
     let lines = Generator::new(&definition, options.seed, hostile)
-        .filter(fits)
+        .filter(|line| {
+            options.format != FileFormat::Json || !matches!(line, GeneratedLine::Broken(_))
+        })
         .take(count);
     let columns = csv_columns(&definition);
     if options.format == FileFormat::Csv {

@@ -61,11 +61,12 @@ impl GateReport<'_> {
             self.describe_closing(planned, program)
         };
         // A contest that waits for its organizer has a plan that nobody made.
-        let is_real = |step: &&GateStep| !step.is_postponement(Timestamp::now());
-        lines.extend(self.removed_steps.iter().filter(is_real).map(|step| {
-            let action = if step.open { "open" } else { "close" };
-            format!("removed the plan to {action} it at {}", step.at)
-        }));
+        for step in &self.removed_steps {
+            if !step.is_postponement(Timestamp::now()) {
+                let action = if step.open { "open" } else { "close" };
+                lines.push(format!("removed the plan to {action} it at {}", step.at));
+            }
+        }
         lines.join("\n")
     }
 

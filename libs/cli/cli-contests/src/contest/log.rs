@@ -149,15 +149,16 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
     }
     if options.with_hidden {
         parameters.push((HIDDEN_PARAMETER.to_owned(), true.to_string()));
-        let secret = || {
-            Failure::usage(format!(
-                "the vote `{}` is secret, so nobody gets its hidden fields",
-                options.contest
-            ))
-            .hint("leave out --with-hidden")
-        };
         definition = definition
-            .map(|definition| definition.show_hidden().ok_or_else(secret))
+            .map(|definition| {
+                definition.show_hidden().ok_or_else(|| {
+                    Failure::usage(format!(
+                        "the vote `{}` is secret, so nobody gets its hidden fields",
+                        options.contest
+                    ))
+                    .hint("leave out --with-hidden")
+                })
+            })
             .transpose()?;
     }
 
@@ -269,20 +270,16 @@ fn shown_columns(definition: &Definition) -> Vec<String> {
         .iter()
         .map(|field| field.name.as_str())
         .filter(|name| definition.shows_field(name));
-    let voter = (!definition.is_hidden("voter")).then_some("voter");
-    let origin = ["id", "time"]
-        .into_iter()
-        .filter(|_| !definition.is_secret());
-    fields
-        .map(field_column)
-        .chain(
-            voter
-                .into_iter()
-                .chain(origin)
-                .chain(["verdict"])
-                .map(str::to_owned),
-        )
-        .collect()
+    let mut columns: Vec<String> = fields.map(field_column).collect();
+
+    if !definition.is_hidden("voter") {
+        columns.push("voter".to_owned());
+    }
+    if !definition.is_secret() {
+        columns.extend(["id", "time"].map(str::to_owned));
+    }
+    columns.push("verdict".to_owned());
+    columns
 }
 
 /// Prints ballots as CSV, with their values as they were cast. If the columns are unknown, those of the first page are
@@ -375,8 +372,11 @@ fn format_value(value: &Value) -> String {
 
 /// Returns the columns that occur in the rows: first those in `order`, then all others.
 fn order_columns(rows: &[Vec<(String, String)>], order: &[String]) -> Vec<String> {
-    let found = |name: &&String| rows.iter().flatten().any(|(key, _)| key == *name);
-    let mut columns: Vec<String> = order.iter().filter(found).cloned().collect();
+    let mut columns: Vec<String> = order
+        .iter()
+        .filter(|name| rows.iter().flatten().any(|(key, _)| key == *name))
+        .cloned()
+        .collect();
     for (key, _) in rows.iter().flatten() {
         if !columns.contains(key) {
             columns.push(key.clone());

@@ -272,9 +272,12 @@ pub async fn withdraw(client: &Client, name: &str, ui: &mut Ui) -> CommandResult
 
 /// Returns one line per problem of a contest that has no file.
 pub(super) fn describe_problems(problems: &[Problem]) -> String {
-    let describe = |problem: &Problem| match problem.field.as_str() {
-        "" => escape_controls(&problem.message),
-        field => escape_controls(&format!("{field}: {}", problem.message)),
-    };
-    problems.iter().map(describe).collect::<Vec<_>>().join("\n")
+    problems
+        .iter()
+        .map(|problem| match problem.field.as_str() {
+            "" => escape_controls(&problem.message),
+            field => escape_controls(&format!("{field}: {}", problem.message)),
+        })
+        .collect::<Vec<_>>()
+        .join("\n")
 }

@@ -207,7 +207,9 @@ fn print_standings(
             "there is no tally `{tally}`; expected one of {known}"
         ))
     })?;
-    if let Some(reason) = ranking.missing_part.as_deref().filter(|_| !options.watch) {
+    if !options.watch
+        && let Some(reason) = ranking.missing_part.as_deref()
+    {
         return Err(Failure::failed(escape_controls(reason)));
     }
     if options.period.is_some() && ranking.period.is_none() {
@@ -305,9 +307,10 @@ fn format_heading(
     ui: &Ui,
 ) -> (String, usize) {
     let totals = &standings.totals;
-    let (tone, state) = match standings.r#final {
-        true => (Tone::Good, "final"),
-        false => (state_tone(standings.state), standings.state.as_str()),
+    let (tone, state) = if standings.r#final {
+        (Tone::Good, "final")
+    } else {
+        (state_tone(standings.state), standings.state.as_str())
     };
     let aside: Vec<String> = [
         (totals.duplicate, "duplicate"),
@@ -389,13 +392,10 @@ pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
                 },
             ),
             // Bars compare with the leader, which a later page lacks.
+            None if ranking.offset > 0 => cell(Tone::Good, ""),
             None => cell(
                 Tone::Good,
-                scale
-                    .locate_bar(row)
-                    .filter(|_| ranking.offset == 0)
-                    .map(draw_bar)
-                    .unwrap_or_default(),
+                scale.locate_bar(row).map(draw_bar).unwrap_or_default(),
             ),
         });
         table.row(cells);

@@ -37,9 +37,10 @@ pub async fn run(client: &Client, options: &StrikeOptions, ui: &mut Ui) -> Comma
         is_confirmed: options.yes,
         must_ask,
     };
-    match command.concerns_judge(&definition) {
-        true => strike.apply_to_judge(command, ui).await,
-        false => strike.apply_to_ballots(&command, ui).await,
+    if command.concerns_judge(&definition) {
+        strike.apply_to_judge(command, ui).await
+    } else {
+        strike.apply_to_ballots(&command, ui).await
     }
 }
 
@@ -59,10 +60,10 @@ impl Strike<'_> {
         let action = if command.undo { "Restore" } else { "Strike" };
         let question =
             format!("People have seen the result, and this may change it. {action} {subject}?");
-        match self.must_ask && confirm(&question) == Some(false) {
-            true => Err(Failure::failed("nothing was changed")),
-            false => Ok(()),
+        if self.must_ask && confirm(&question) == Some(false) {
+            return Err(Failure::failed("nothing was changed"));
         }
+        Ok(())
     }
 
     async fn apply_to_ballots(&self, command: &StrikeCommand, ui: &mut Ui) -> CommandResult {
@@ -165,27 +166,11 @@ impl Strike<'_> {
                 "list them with `{{marea}} contest jury {contest}`"
             ))
         })?;
-        let choices = definition
-            .voters
-            .per
-            .map(|per| definition.fields[per].field_type.values())
-            .unwrap_or_default();
-        let find_choice = |typed: &String| {
-            let found = definition
-                .voters
-                .per
-                .and_then(|per| definition.fields[per].guess_choice(typed));
-            let unknown = || {
-                escape_controls(&format!(
-                    "{contest} has no choice `{typed}`; expected one of {}",
-                    choices.join(", ")
-                ))
-            };
-            found
-                .map(str::to_owned)
-                .ok_or_else(|| Failure::usage(unknown()))
-        };
-        let choice = typed.choice.as_ref().map(find_choice).transpose()?;
+        let choice = typed
+            .choice
+            .as_deref()
+            .map(|typed| find_scored_choice(definition, typed))
+            .transpose()?;
         let scores = escape_controls(&describe_scores(choice.as_deref(), name));
         let command = StrikeCommand {
             voter: Some(voter.to_owned()),
@@ -229,6 +214,23 @@ impl Strike<'_> {
     }
 }
 
+/// Returns the choice that `typed` means, among those that the judges score.
+fn find_scored_choice(definition: &Definition, typed: &str) -> Result<String, Failure> {
+    let field = definition.voters.per.map(|per| &definition.fields[per]);
+    if let Some(choice) = field.and_then(|field| field.guess_choice(typed)) {
+        return Ok(choice.to_owned());
+    }
+
+    let choices = field
+        .map(|field| field.field_type.values())
+        .unwrap_or_default();
+    Err(Failure::usage(escape_controls(&format!(
+        "{} has no choice `{typed}`; expected one of {}",
+        definition.name,
+        choices.join(", ")
+    ))))
+}
+
 /// Returns the name and the voter of the judge whom the user means.
 pub(super) fn find_judge<'j>(
     jury: &'j Jury,
@@ -250,7 +252,7 @@ pub(super) fn find_judge<'j>(
     if let Some(exact) = all.iter().find(|(_, voter)| *voter == typed) {
         return Ok(Some(*exact));
     }
-    let is_meant = |(name, voter): &&(&str, &str)| {
+    let meant = all.iter().filter(|(name, voter)| {
         let typed_name = name
             .rsplit_once(" (code ")
             .map_or(*name, |(typed_name, _)| typed_name);
@@ -258,8 +260,8 @@ pub(super) fn find_judge<'j>(
             || [*name, typed_name]
                 .iter()
                 .any(|name| fold_case(name) == fold_case(typed))
-    };
-    match all.iter().filter(is_meant).collect::<Vec<_>>()[..] {
+    });
+    match meant.collect::<Vec<_>>()[..] {
         [only] => Ok(Some(*only)),
         [] => Ok(None),
         ref several => {

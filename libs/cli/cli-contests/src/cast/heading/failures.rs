@@ -29,8 +29,11 @@ pub fn missing_heading(
         )),
         None => {
             let definition = expected.definition();
-            let fields = || expected.contest.map(Contest::fields).unwrap_or_default();
-            let example = csv_line(definition.as_ref().map_or_else(fields, csv_columns));
+            let columns = match &definition {
+Some(definition) => csv_columns(definition),
+None => expected.contest.map(Contest::fields).unwrap_or_default(),
+};
+let example = csv_line(columns);
             let example = if example.is_empty() { "name,album,stars" } else { &example };
             failure.hint(format_args!("begin the file with a line that names its columns, for example: {example}"))
         }
@@ -41,12 +44,13 @@ pub fn duplicate_column(file: &str, first: &str, second: &str) -> Failure {
     let message =
         format!("the header row of {file} has two columns for one field: `{first}` and `{second}`");
     // The option would leave out both columns if their names are alike.
-    let hint = match normalize_name(first) == normalize_name(second) {
-        true => "rename or remove one of them".to_owned(),
-        false => format!(
+    let hint = if normalize_name(first) == normalize_name(second) {
+        "rename or remove one of them".to_owned()
+    } else {
+        format!(
             "rename one of them, or leave it out: --ignore-column {}",
             quote_text(second)
-        ),
+        )
     };
     Failure::usage(escape_controls(&message)).hint(escape_controls(&hint))
 }

@@ -111,12 +111,13 @@ impl Journal {
     /// Removes ballots from the list, because the server certainly did not accept them. Does not store the progress of
     /// the cast.
     pub fn forget_ballots(&self, refused: &[BallotOrigin]) -> CommandResult {
-        let delete = || -> rusqlite::Result<()> {
-            let transaction = self.database.unchecked_transaction()?;
-            delete_refused(&transaction, refused)?;
-            transaction.commit()
-        };
-        delete().map_err(|e| self.failure(&e))
+        self.delete_ballots(refused).map_err(|e| self.failure(&e))
+    }
+
+    fn delete_ballots(&self, refused: &[BallotOrigin]) -> rusqlite::Result<()> {
+        let transaction = self.database.unchecked_transaction()?;
+        delete_refused(&transaction, refused)?;
+        transaction.commit()
     }
 
     /// Stores the outcome of the ballots of one request, and the progress of the cast.
@@ -125,36 +126,42 @@ impl Journal {
         accepted: &[BallotOrigin],
         refused: &[BallotOrigin],
     ) -> CommandResult {
-        let update = || -> rusqlite::Result<()> {
-            let transaction = self.database.unchecked_transaction()?;
-            delete_refused(&transaction, refused)?;
-            let mut accept = transaction.prepare_cached(
+        self.store_answer(accepted, refused)
+            .map_err(|e| self.failure(&e))
+    }
+
+    fn store_answer(
+        &self,
+        accepted: &[BallotOrigin],
+        refused: &[BallotOrigin],
+    ) -> rusqlite::Result<()> {
+        let transaction = self.database.unchecked_transaction()?;
+        delete_refused(&transaction, refused)?;
+        let mut accept = transaction.prepare_cached(
                 "UPDATE ballots SET accepted = 1 WHERE cast_id = ?1 AND line BETWEEN ?2 AND ?3 AND accepted = 0",
             )?;
-            match (accepted.first(), accepted.last()) {
-                // All rows between them were sent in the same request.
-                (Some(first), Some(last)) if !self.cast.only_new => {
+        match (accepted.first(), accepted.last()) {
+            // All rows between them were sent in the same request.
+            (Some(first), Some(last)) if !self.cast.only_new => {
+                accept.execute(params![
+                    first.cast,
+                    to_signed(first.line),
+                    to_signed(last.line)
+                ])?;
+            }
+            _ => {
+                for origin in accepted {
                     accept.execute(params![
-                        first.cast,
-                        to_signed(first.line),
-                        to_signed(last.line)
+                        origin.cast,
+                        to_signed(origin.line),
+                        to_signed(origin.line)
                     ])?;
                 }
-                _ => {
-                    for origin in accepted {
-                        accept.execute(params![
-                            origin.cast,
-                            to_signed(origin.line),
-                            to_signed(origin.line)
-                        ])?;
-                    }
-                }
             }
-            drop(accept);
-            save(&transaction, &self.cast)?;
-            transaction.commit()
-        };
-        update().map_err(|e| self.failure(&e))
+        }
+        drop(accept);
+        save(&transaction, &self.cast)?;
+        transaction.commit()
     }
 
     /// Returns true if a ballot of the current cast was accepted.
@@ -172,53 +179,59 @@ impl Journal {
         &self,
         find: impl Fn(i64, i64) -> Option<T>,
     ) -> Result<Option<T>, Failure> {
+        self.query_accepted_with_id(find)
+            .map_err(|e| self.failure(&e))
+    }
+
+    fn query_accepted_with_id<T>(
+        &self,
+        find: impl Fn(i64, i64) -> Option<T>,
+    ) -> rusqlite::Result<Option<T>> {
         let query = format!(
             "SELECT own_id, content FROM ballots WHERE own_id IS NOT NULL AND accepted = 1 \
              AND cast_id IN (SELECT id FROM casts WHERE {TARGET_CONDITION})"
         );
-        let search = || -> rusqlite::Result<Option<T>> {
-            let mut statement = self.database.prepare(&query)?;
-            let mut rows = statement.query([&self.contest, &self.installation])?;
-            while let Some(row) = rows.next()? {
-                if let Some(found) = find(row.get(0)?, row.get(1)?) {
-                    return Ok(Some(found));
-                }
+        let mut statement = self.database.prepare(&query)?;
+        let mut rows = statement.query([&self.contest, &self.installation])?;
+        while let Some(row) = rows.next()? {
+            if let Some(found) = find(row.get(0)?, row.get(1)?) {
+                return Ok(Some(found));
             }
-            Ok(None)
-        };
-        search().map_err(|e| self.failure(&e))
+        }
+        Ok(None)
     }
 
     /// Loads the rows of all casts, including those of the current cast before it was interrupted.
     pub fn load_earlier_rows(&self) -> Result<EarlierRows, Failure> {
-        let read = || -> rusqlite::Result<EarlierRows> {
-            let of_target = format!("cast_id IN (SELECT id FROM casts WHERE {TARGET_CONDITION})");
-            let target = [&self.contest, &self.installation];
-            self.database.execute_batch(
+        self.query_earlier_rows().map_err(|e| self.failure(&e))
+    }
+
+    fn query_earlier_rows(&self) -> rusqlite::Result<EarlierRows> {
+        let of_target = format!("cast_id IN (SELECT id FROM casts WHERE {TARGET_CONDITION})");
+        let target = [&self.contest, &self.installation];
+        self.database.execute_batch(
                 "DROP TABLE IF EXISTS temp.accepted; CREATE TEMP TABLE accepted (content INTEGER NOT NULL, \
                  cast_id INTEGER NOT NULL, line INTEGER NOT NULL, PRIMARY KEY (content, cast_id, line)) WITHOUT ROWID;",
             )?;
-            let list = format!(
-                "INSERT INTO temp.accepted SELECT content, cast_id, line FROM ballots \
+        let list = format!(
+            "INSERT INTO temp.accepted SELECT content, cast_id, line FROM ballots \
                  WHERE accepted = 1 AND {of_target} ORDER BY content, cast_id, line"
-            );
-            self.database.execute(&list, target)?;
-            let query = format!(
-                "SELECT cast_id, line, content FROM ballots WHERE accepted = 0 AND {of_target} \
+        );
+        self.database.execute(&list, target)?;
+        let query = format!(
+            "SELECT cast_id, line, content FROM ballots WHERE accepted = 0 AND {of_target} \
                  ORDER BY cast_id DESC, line DESC"
-            );
-            let mut statement = self.database.prepare(&query)?;
-            let mut rows = statement.query(target)?;
-            let mut unanswered: HashMap<i64, Vec<_>> = HashMap::new();
-            while let Some(row) = rows.next()? {
-                unanswered
-                    .entry(row.get(2)?)
-                    .or_default()
-                    .push(read_origin(row)?);
-            }
-            Ok(EarlierRows { unanswered })
-        };
-        read().map_err(|e| self.failure(&e))
+        );
+        let mut statement = self.database.prepare(&query)?;
+        let mut rows = statement.query(target)?;
+        let mut unanswered: HashMap<i64, Vec<_>> = HashMap::new();
+        while let Some(row) = rows.next()? {
+            unanswered
+                .entry(row.get(2)?)
+                .or_default()
+                .push(read_origin(row)?);
+        }
+        Ok(EarlierRows { unanswered })
     }
 
     /// Finds an earlier row with this content. Each earlier row matches only once, because equal rows are separate
@@ -254,13 +267,11 @@ impl Journal {
                      WHERE own_id IS NULL AND (only_new OR ended OR NOT EXISTS (SELECT 1 FROM casts \
                        WHERE (contest, installation) = (own.contest, own.installation) AND id < own.id AND accepted > 0)) \
                      ORDER BY cast_id, line LIMIT ?1";
-        let read = || {
-            self.database
-                .prepare(query)?
-                .query_map([limit], read_origin)?
-                .collect::<rusqlite::Result<_>>()
-        };
-        read().map_err(|e| self.failure(&e))
+        let mut statement = self.database.prepare(query).map_err(|e| self.failure(&e))?;
+        statement
+            .query_map([limit], read_origin)
+            .and_then(|rows| rows.collect::<rusqlite::Result<Vec<_>>>())
+            .map_err(|e| self.failure(&e))
     }
 
     /// Returns the number of ballots accepted by casts whose rows are not listed, or `None` if there is no such cast.

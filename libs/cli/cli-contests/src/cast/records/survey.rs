@@ -27,17 +27,14 @@ pub(super) fn survey_table(
     expected: &ExpectedColumns<'_>,
 ) -> Result<HashMap<String, NotationSurvey>, Failure> {
     let definition = expected.definition();
-    let may_be_numeric = |name: &str| {
-        definition.as_ref().is_none_or(|contest| {
-            contest
-                .field_position(name)
-                .is_some_and(|position| is_numeric(&contest.fields[position]))
-        })
-    };
     let mut surveys = Vec::new();
     for (position, column) in heading.columns.iter().enumerate() {
         if let Column::Field(name) = column
-            && may_be_numeric(name)
+            && definition.as_ref().is_none_or(|contest| {
+                contest
+                    .field_position(name)
+                    .is_some_and(|position| is_numeric(&contest.fields[position]))
+            })
         {
             surveys.push((position, name.clone(), NotationSurvey::default()));
         }

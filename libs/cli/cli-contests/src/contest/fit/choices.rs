@@ -92,16 +92,17 @@ pub fn split_choices(
         cells.iter().map(split).partition(|parts| parts.len() > 1);
     let needs_single = separator == ','
         && !(single.is_empty() && lists.iter().any(|parts| parts.len() > 2) && do_orders_differ());
-    let is_choice = |part: &String| {
-        if needs_single {
-            single.iter().any(|alone| alone.first() == Some(part))
-        } else {
-            choices[&fold_typed(part)].1 > 1
-        }
-    };
     let plausible = lists
         .iter()
-        .filter(|parts| parts.iter().any(is_choice))
+        .filter(|parts| {
+            parts.iter().any(|part| {
+                if needs_single {
+                    single.iter().any(|alone| alone.first() == Some(part))
+                } else {
+                    choices[&fold_typed(part)].1 > 1
+                }
+            })
+        })
         .count();
     let is_common =
         separator != ',' || (lists.len() > 1 && lists.len() * CELLS_PER_LIST >= cells.len());
@@ -119,9 +120,11 @@ pub fn count_fitting_choices(values: &[String]) -> usize {
     lengths.sort_unstable_by(|one, other| other.cmp(one));
 
     let mut total = 0;
-    let fits = |length: &&usize| {
-        total += **length;
-        total <= MAX_TEXT_LENGTH + 1
-    };
-    lengths.iter().take_while(fits).count()
+    lengths
+        .iter()
+        .take_while(|length| {
+            total += **length;
+            total <= MAX_TEXT_LENGTH + 1
+        })
+        .count()
 }

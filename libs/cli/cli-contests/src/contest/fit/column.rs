@@ -161,7 +161,9 @@ impl ColumnSurvey {
         }
 
         self.filled += 1;
-        self.flags += u64::from(value.is_boolean());
+        if value.is_boolean() {
+            self.flags += 1;
+        }
         let number = text.parse::<u64>().ok();
         self.is_unordered |= number.is_none_or(|own| {
             self.last_number
@@ -193,12 +195,13 @@ impl ColumnSurvey {
 
     fn add_list(&mut self, items: &[Value]) {
         self.has_lists = true;
-        self.filled += u64::from(!items.is_empty());
-        let to_text = |item: &Value| {
+        if !items.is_empty() {
+            self.filled += 1;
+        }
+        let texts = Vec::from_iter(items.iter().map(|item| {
             item.as_str()
                 .map_or_else(|| item.to_string(), |text| text.trim().to_owned())
-        };
-        let texts = Vec::from_iter(items.iter().map(to_text));
+        }));
         if self.lists.len() < MAX_KEPT_VALUES && items.len() <= MAX_VALUES {
             self.lists.insert(texts.join(";"));
         }
@@ -268,16 +271,14 @@ impl ColumnSurvey {
             return FittingType::Number(number);
         }
 
-        let is_list = |separator| {
-            self.first_text.is_some().then(|| {
+        if self.longest <= MAX_TEXT_LENGTH
+            && !self.is_personal()
+            && self.first_text.is_some()
+            && let Some(choices) = [';', ','].into_iter().find_map(|separator| {
                 split_choices(&self.different, separator, || {
                     self.survey_orders().do_differ
                 })
-            })?
-        };
-        if self.longest <= MAX_TEXT_LENGTH
-            && !self.is_personal()
-            && let Some(choices) = [';', ','].into_iter().find_map(is_list)
+            })
             && choices.iter().all(|choice| {
                 choice.chars().count() <= DEFAULT_TEXT_LENGTH && !choice.contains(';')
             })
@@ -340,16 +341,22 @@ impl ColumnSurvey {
 
     /// Returns the numbers of the kept rows up to its last value.
     pub fn list_numbers(&self) -> &[Option<f64>] {
-        let parse = |cell: &str| {
-            if cell.contains(':') {
-                let units = duration::parse(cell, MAX_DECIMALS)?;
-                return Some(units as f64 / decimal::scale(MAX_DECIMALS) as f64);
-            }
-            decimal::to_float(&decimal::remove_unit(cell, self.find_unit()))
-                .filter(|number| number.is_finite())
-        };
-        self.parsed
-            .get_or_init(|| self.cells.iter().map(|cell| parse(cell)).collect())
+        self.parsed.get_or_init(|| {
+            self.cells
+                .iter()
+                .map(|cell| self.parse_cell_number(cell))
+                .collect()
+        })
+    }
+
+    /// Parses a number, or a time as seconds.
+    fn parse_cell_number(&self, cell: &str) -> Option<f64> {
+        if cell.contains(':') {
+            let units = duration::parse(cell, MAX_DECIMALS)?;
+            return Some(units as f64 / decimal::scale(MAX_DECIMALS) as f64);
+        }
+        decimal::to_float(&decimal::remove_unit(cell, self.find_unit()))
+            .filter(|number| number.is_finite())
     }
 
     /// Returns the different values, up to a limit.
@@ -359,19 +366,12 @@ impl ColumnSurvey {
 
     /// Returns true if the column seems to hold e-mail addresses or telephone numbers.
     pub fn is_personal(&self) -> bool {
-        let is_address = |text: &String| {
-            !text.contains(' ')
-                && text
-                    .split_once('@')
-                    .is_some_and(|(user, host)| !user.is_empty() && host.contains('.'))
-        };
-        let is_phone =
-            |text: &String| text.chars().filter(char::is_ascii_digit).count() >= MIN_PHONE_DIGITS;
         let has_word = self
             .words
             .iter()
             .any(|word| PHONE_WORDS.contains(&word.as_str()));
-        self.different.iter().any(is_address) || (has_word && self.different.iter().any(is_phone))
+        self.different.iter().any(|text| is_mail_address(text))
+            || (has_word && self.different.iter().any(|text| is_phone_number(text)))
     }
 
     /// Returns the number of different values, up to a limit.
@@ -390,6 +390,17 @@ impl ColumnSurvey {
     pub fn numbers_rows(&self) -> bool {
         !self.is_unordered && self.filled >= MIN_NUMBERED_ROWS
     }
+}
+
+fn is_phone_number(text: &str) -> bool {
+    text.chars().filter(char::is_ascii_digit).count() >= MIN_PHONE_DIGITS
+}
+
+fn is_mail_address(text: &str) -> bool {
+    !text.contains(' ')
+        && text
+            .split_once('@')
+            .is_some_and(|(user, host)| !user.is_empty() && host.contains('.'))
 }
 
 fn split_words(heading: &str) -> Vec<String> {

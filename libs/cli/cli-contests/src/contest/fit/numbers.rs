@@ -108,9 +108,8 @@ impl NumberSurvey {
         self.range = Some((low.min(units), high.max(units)));
         self.count += 1;
 
-        let is_enough = |decimals: &u8| units % decimal::scale(MAX_DECIMALS - decimals) == 0;
         self.decimals = (self.decimals..=MAX_DECIMALS)
-            .find(is_enough)
+            .find(|decimals| units % decimal::scale(MAX_DECIMALS - decimals) == 0)
             .unwrap_or(MAX_DECIMALS);
     }
 
@@ -153,8 +152,10 @@ impl NumberSurvey {
         } else {
             MAX_INTEGER
         };
-        let has_room = |decimals: &u8| needed <= most_units / decimal::scale(*decimals);
-        let decimals = (1..=wanted).rev().find(has_room).unwrap_or(wanted.min(1));
+        let decimals = (1..=wanted)
+            .rev()
+            .find(|decimals| needed <= most_units / decimal::scale(*decimals))
+            .unwrap_or(wanted.min(1));
 
         // The lower limit lets a later tally add up the values.
         let [low, high] = [MAX_SUMMED, MAX_INTEGER].map(|units| units / decimal::scale(decimals));

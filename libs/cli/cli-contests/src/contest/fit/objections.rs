@@ -113,13 +113,14 @@ fn check_hours(survey: &FileSurvey, column: &ColumnSurvey) -> CommandResult {
         .flatten()
         .partition(|time| **time >= MIN_MISREAD_TIME);
     let longest_short = short.into_iter().fold(0.0, f64::max);
-    let is_misread = |time: &f64| time % 60.0 == 0.0 && *time >= MIN_MISREAD_FACTOR * longest_short;
 
     if let Some(row) = times
         .iter()
         .position(|time| time.is_some_and(|time| time >= MIN_MISREAD_TIME))
         && longest_short > 0.0
-        && long.iter().all(is_misread)
+        && long
+            .iter()
+            .all(|time| time % 60.0 == 0.0 && *time >= MIN_MISREAD_FACTOR * longest_short)
     {
         let message = format!(
             "{}: `{}` in `{}` looks like minutes and seconds that a spreadsheet has taken for hours and minutes",

@@ -59,14 +59,16 @@ impl PlaceColumn {
 
         let mut divisions = vec![rows];
         if !is_overall {
-            let has_own_places = |rows: &Vec<usize>| {
-                rows.iter().any(|row| places[*row] == Some(1)) && is_one_ranking(&places, rows)
-            };
             let recurring =
                 (0..survey.columns.len()).filter(|column| survey.columns[*column].has_repeats());
             let mut groupings = recurring.map(|column| survey.group_rows(&[column]));
             divisions = groupings
-                .find(|groups| groups.iter().all(has_own_places))
+                .find(|groups| {
+                    groups.iter().all(|rows| {
+                        rows.iter().any(|row| places[*row] == Some(1))
+                            && is_one_ranking(&places, rows)
+                    })
+                })
                 .unwrap_or(divisions);
         }
         Self {
@@ -79,11 +81,12 @@ impl PlaceColumn {
 
     /// Returns true if the rows of each key have one place, which is then that of the key.
     fn ranks_keys(&self, survey: &FileSurvey, keys: &RowGroups) -> bool {
-        let has_one_place = |rows: &Vec<usize>| {
-            rows.iter()
-                .all(|row| self.places[*row] == self.places[rows[0]])
-        };
-        self.divisions.len() == 1 && survey.is_complete() && keys.iter().all(has_one_place)
+        self.divisions.len() == 1
+            && survey.is_complete()
+            && keys.iter().all(|rows| {
+                rows.iter()
+                    .all(|row| self.places[*row] == self.places[rows[0]])
+            })
     }
 
     fn compare(&self, survey: &FileSurvey, candidate: &Candidate, keys: &RowGroups) -> Comparison {
@@ -261,15 +264,13 @@ impl Places {
     ) -> Result<Option<usize>, Failure> {
         let mut conflict = None;
         for column in &self.0 {
-            let is_numeric = || {
-                survey.columns[column.position]
-                    .find_type(ColumnUse::Other)
-                    .is_numeric()
-            };
+            let places = &survey.columns[column.position];
             let Comparison { conflicts, tie } = column.compare(survey, candidate, keys);
             match (conflicts.first().copied(), tie) {
                 (None, None) => return Ok(None),
-                (None, Some(_)) if is_numeric() => return Ok(Some(column.position)),
+                (None, Some(_)) if places.find_type(ColumnUse::Other).is_numeric() => {
+                    return Ok(Some(column.position));
+                }
                 (Some(rows), _) | (None, Some(rows)) => {
                     conflict.get_or_insert((column.position, rows));
                 }

@@ -168,13 +168,12 @@ pub fn name_fields(survey: &FileSurvey) -> Vec<String> {
         name.truncate(MAX_NAME_LENGTH);
         let name = name.trim_end_matches('_');
 
-        let is_free = |name: &String| {
+        let numbered = (2..).map(|number| format!("{name}_{number}"));
+        let free = [name.to_owned()].into_iter().chain(numbered).find(|name| {
             !COMMON_FIELDS.contains(&name.as_str())
                 && !names.contains(name)
                 && (name == heading || !headings.contains(name))
-        };
-        let numbered = (2..).map(|number| format!("{name}_{number}"));
-        let free = [name.to_owned()].into_iter().chain(numbered).find(is_free);
+        });
         names.push(free.expect("there are more numbers than fields"));
     }
     names

@@ -120,9 +120,9 @@ impl ColumnSurvey {
     }
 
     fn has_places(&self) -> bool {
-        let has_first =
-            || (0..self.count_cells()).any(|row| parse_place(self.read_cell(row)) == Some(1));
-        let is_named = self.has_word(PLACE_WORDS) || (self.has_word(RANK_WORDS) && has_first());
+        let is_named = self.has_word(PLACE_WORDS)
+            || (self.has_word(RANK_WORDS)
+                && (0..self.count_cells()).any(|row| parse_place(self.read_cell(row)) == Some(1)));
         is_named
             && !self.has_score_word()
             && !self.has_word(EARLIER_WORDS)

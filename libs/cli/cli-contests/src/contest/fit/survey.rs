@@ -169,14 +169,14 @@ impl FileSurvey {
         {
             return Ok(());
         }
-        let is_below_header = |column: &&ColumnSurvey| {
+        let below_header = self.columns.iter().find(|column| {
             column
                 .last_text_row
                 .is_some_and(|row| row < MAX_FURTHER_HEADERS)
                 && column.first_text_row == Some(0)
                 && column.count_numeric() >= MIN_NUMBERS_BELOW_HEADER
-        };
-        let Some(column) = self.columns.iter().find(is_below_header) else {
+        });
+        let Some(column) = below_header else {
             return Ok(());
         };
 
@@ -192,13 +192,6 @@ impl FileSurvey {
 
     /// Fails if the first or the last row of a table with numbers is the only one that is called a total.
     fn refuse_total(&self) -> CommandResult {
-        let is_total = |cell: &str| {
-            let label = cell.split([':', '(']).next().unwrap_or_default().trim();
-            TOTAL_WORDS
-                .iter()
-                .any(|word| word.eq_ignore_ascii_case(label))
-        };
-
         let rows = self.count_rows();
         for column in &self.columns {
             let totals: Vec<usize> = (0..rows)
@@ -275,4 +268,12 @@ impl FileSurvey {
         }
         groups
     }
+}
+
+/// Returns whether `cell` is the label of a row of totals.
+fn is_total(cell: &str) -> bool {
+    let label = cell.split([':', '(']).next().unwrap_or_default().trim();
+    TOTAL_WORDS
+        .iter()
+        .any(|word| word.eq_ignore_ascii_case(label))
 }

@@ -14,7 +14,7 @@ use cli_base::{
 use client::Contest;
 use contests::{
     Definition, Standings,
-    definition::{BallotField, MAX_TALLY_KEYS},
+    definition::MAX_TALLY_KEYS,
     gate::ContestState,
     standings::{Counts, Ranking, StandingsFilter, StandingsStatus},
 };
@@ -111,9 +111,11 @@ impl Trial<'_> {
             }
 
             // The contest from JSON has its fields in another order.
-            let find_value =
-                |field: &BallotField| Some(ballot.values[own.field_position(&field.name)?].clone());
-            let values: Vec<_> = definition.fields.iter().filter_map(find_value).collect();
+            let values: Vec<_> = definition
+                .fields
+                .iter()
+                .filter_map(|field| Some(ballot.values[own.field_position(&field.name)?].clone()))
+                .collect();
             counts.add_ballot(definition, &values);
             Ok(())
         })?;

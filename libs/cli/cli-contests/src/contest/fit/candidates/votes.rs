@@ -26,12 +26,13 @@ impl ExaminedFile<'_> {
             return true;
         }
 
-        let is_answer = |column: &usize| {
-            let own = self.column(*column);
-            own.may_belong_to_votes()
-                && (self.roles[*column] == Role::Score || own.has_rating_word())
-        };
-        if !request.has_votes || !scores.iter().all(is_answer) {
+        let has_answers = request.has_votes
+            && scores.iter().all(|column| {
+                let own = self.column(*column);
+                own.may_belong_to_votes()
+                    && (self.roles[*column] == Role::Score || own.has_rating_word())
+            });
+        if !has_answers {
             return false;
         }
 

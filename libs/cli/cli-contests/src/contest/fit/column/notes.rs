@@ -68,10 +68,10 @@ impl ColumnSurvey {
             return difference;
         }
 
-        let is_grouped = |text: &&String| {
+        let grouped = self.different.iter().find(|text| {
             decimal::has_thousands_separators(&decimal::remove_unit(text, self.find_unit()))
-        };
-        match self.different.iter().find(is_grouped) {
+        });
+        match grouped {
             Some(text) if self.numbers.is_ambiguous() => {
                 format!("`{text}` may have thousands or decimals; {DECIMAL_MARK_ADVICE}")
             }

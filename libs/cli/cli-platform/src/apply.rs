@@ -255,14 +255,15 @@ async fn check_manifests(
         cli_base::ui::format_count(errors.len(), "problem")
     ))
     .with_problems(errors.iter().copied().cloned().collect());
-    match errors
+    let depends_on_server = errors
         .iter()
-        .all(|problem| SERVER_DEPENDENT_PROBLEMS.contains(&problem.code.as_str()))
-    {
-        true => Err(failure.hint(
+        .all(|problem| SERVER_DEPENDENT_PROBLEMS.contains(&problem.code.as_str()));
+    if depends_on_server {
+        Err(failure.hint(
             "the server may accept more than this program knows; to let it decide, add --no-check",
-        )),
-        false => Err(failure),
+        ))
+    } else {
+        Err(failure)
     }
 }
 

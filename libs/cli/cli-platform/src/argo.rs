@@ -272,11 +272,6 @@ fn format_parameter(parameter: &Value) -> Option<String> {
         value => value.as_str()?,
     };
 
-    let has_variable = |part: &str| {
-        part.split('$')
-            .skip(1)
-            .any(|rest| rest.starts_with(|c: char| c == '{' || c == '_' || c.is_alphanumeric()))
-    };
     if value.split("$$").any(has_variable) {
         return None;
     }
@@ -294,18 +289,29 @@ fn format_parameter(parameter: &Value) -> Option<String> {
     ))
 }
 
+/// Returns whether `part` has a `$` that begins a variable.
+fn has_variable(part: &str) -> bool {
+    part.split('$')
+        .skip(1)
+        .any(|rest| rest.starts_with(|c: char| c == '{' || c == '_' || c.is_alphanumeric()))
+}
+
 /// Returns the fields of a map, without those that are empty or false.
 fn list_fields(map: &Value) -> impl Iterator<Item = (&str, &Value)> {
-    let is_set = |value: &Value| match value {
+    map.as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(_, value)| is_set(value))
+        .map(|(key, value)| (key.as_str(), value))
+}
+
+/// Returns whether `value` is neither null, false nor empty.
+fn is_set(value: &Value) -> bool {
+    match value {
         Value::Null | Value::Bool(false) => false,
         Value::String(text) => !text.is_empty(),
         Value::Array(items) => !items.is_empty(),
         Value::Object(fields) => !fields.is_empty(),
         Value::Bool(true) | Value::Number(_) => true,
-    };
-    map.as_object()
-        .into_iter()
-        .flatten()
-        .filter(move |(_, value)| is_set(value))
-        .map(|(key, value)| (key.as_str(), value))
+    }
 }

@@ -20,10 +20,9 @@ pub async fn find_commit(inputs: &[PathBuf]) -> Provenance {
     let Some(root) = resolved.first().and_then(|first| find_root(first)) else {
         return Provenance::default();
     };
-    let is_own = |input: &&PathBuf| find_root(input) == Some(root);
     let own: Vec<_> = resolved
         .iter()
-        .filter(is_own)
+        .filter(|input| find_root(input) == Some(root))
         .filter_map(|input| input.strip_prefix(root).ok())
         .collect();
     let mut git = prepare_program("git");
@@ -61,14 +60,14 @@ pub async fn find_commit(inputs: &[PathBuf]) -> Provenance {
     let Some(commit) = commit else {
         return Provenance::default();
     };
-    let is_change = |entry: &str| match entry.strip_prefix("! ") {
+    let has_changes = entries.any(|entry| match entry.strip_prefix("! ") {
         Some(ignored) => {
             INPUT_EXTENSIONS.iter().any(|end| ignored.ends_with(end))
                 || own.iter().any(|input| input.starts_with(ignored))
         }
         None => !entry.starts_with('#'),
-    };
-    let uncommitted = own.len() < inputs.len() || entries.any(is_change);
+    });
+    let uncommitted = own.len() < inputs.len() || has_changes;
     Provenance {
         commit: commit.to_owned(),
         uncommitted,

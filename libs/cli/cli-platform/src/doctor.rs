@@ -64,10 +64,12 @@ pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
         .filter(|f| f.outcome == Outcome::Failed)
         .map(|f| f.what)
         .collect();
-    match failed.is_empty() {
-        true => Ok(()),
-        false if failed.contains(&"server") => Err(Failure::new(Exit::Unreachable, "")),
-        false => Err(Failure::reported()),
+    if failed.is_empty() {
+        Ok(())
+    } else if failed.contains(&"server") {
+        Err(Failure::new(Exit::Unreachable, ""))
+    } else {
+        Err(Failure::reported())
     }
 }
 
@@ -301,11 +303,13 @@ fn describe_contests(contests: &Result<Vec<Contest>, Error>, report: &Value) -> 
 fn print_findings(findings: &[Finding], ui: &mut Ui) -> CommandResult {
     let program = ui.program.clone();
     let advice = |f: &Finding| insert_program(f.advice, &program);
-    let to_json = |f: &Finding| {
-        let ok = f.outcome != Outcome::Failed;
-        json!({ "ok": ok, "what": f.what, "text": f.text, "advice": advice(f) })
-    };
-    let value: Vec<Value> = findings.iter().map(to_json).collect();
+    let value: Vec<Value> = findings
+        .iter()
+        .map(|f| {
+            let ok = f.outcome != Outcome::Failed;
+            json!({ "ok": ok, "what": f.what, "text": f.text, "advice": advice(f) })
+        })
+        .collect();
     if ui.print_json_or_yaml(&value)? || ui.format == OutputFormat::Name {
         return Ok(());
     }

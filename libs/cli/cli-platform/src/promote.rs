@@ -31,12 +31,13 @@ pub async fn promote_images(
     let has_own_access = options.from_server.is_some()
         || env::var_os(FROM_TOKEN).is_some_and(|token| !token.is_empty());
     // `MAREA_TOKEN` is never sent to another server.
-    let source = match has_own_access {
-        true => create_client_for(
+    let source = if has_own_access {
+        create_client_for(
             &options.from_server.unwrap_or_else(|| client.server()),
             FROM_TOKEN,
-        )?,
-        false => client.clone(),
+        )?
+    } else {
+        client.clone()
     };
     let (client, target) = find::find_task_to_change(client, &options.to).await?;
     if !target.state.is_final() {
@@ -48,12 +49,15 @@ pub async fn promote_images(
     }
     let (source, origin) = find::find_task_to_change(&source, &options.from)
         .await
-        .map_err(|failure| match has_own_access {
-            true => failure.hint(format_args!(
-                "check the source's name on {}, and its token in {FROM_TOKEN}",
-                source.server()
-            )),
-            false => failure,
+        .map_err(|failure| {
+            if has_own_access {
+                failure.hint(format_args!(
+                    "check the source's name on {}, and its token in {FROM_TOKEN}",
+                    source.server()
+                ))
+            } else {
+                failure
+            }
         })?;
     let images = read_healthy_images(&source, &origin).await?;
     let id = target.id.to_string();
@@ -102,15 +106,13 @@ fn select_images(
         let is_wanted = |name: &str| {
             name.eq_ignore_ascii_case(wanted) || name.rsplit('/').next() == Some(wanted)
         };
-        let gets_image = |target: &ContainerImage| {
-            manifests::choose_image(target, &offered) == Ok(Some(&source.image))
-        };
         is_wanted(&source.object)
             || is_wanted(&source.image)
             || is_wanted(manifests::strip_version(&source.image))
-            || own
-                .iter()
-                .any(|target| is_wanted(&target.object) && gets_image(target))
+            || own.iter().any(|target| {
+                is_wanted(&target.object)
+                    && manifests::choose_image(target, &offered) == Ok(Some(&source.image))
+            })
     };
     if let Some(unknown) = only
         .iter()
@@ -125,10 +127,11 @@ fn select_images(
         ));
         return Err(failure.hint(escape_controls(&format!("it has {}", known.join(", ")))));
     }
-    let is_selected = |source: &&ContainerImage| {
-        only.is_empty() || only.iter().any(|wanted| is_named(source, wanted))
-    };
-    Ok(offered.iter().filter(is_selected).cloned().collect())
+    Ok(offered
+        .iter()
+        .filter(|source| only.is_empty() || only.iter().any(|wanted| is_named(source, wanted)))
+        .cloned()
+        .collect())
 }
 
 /// Returns a line for each container of the target, and warnings about StatefulSets and unused images.
@@ -165,25 +168,24 @@ fn describe_promotion(
     let unused = offered
         .iter()
         .filter(|source| !chosen.contains(&Some(source.image.as_str())));
-    let warn = |source: &ContainerImage| {
-        format!(
-            "warning: {} of {} matches no container, and was not promoted",
-            source.image, source.object
-        )
-    };
     let stateful = own.iter().zip(&chosen).filter(|(own, new)| {
         own.object.starts_with("StatefulSet/") && new.is_some_and(|new| new != own.image)
     });
-    let warn_of_data = |(own, _): (&ContainerImage, _)| {
-        format!(
+
+    let mut lines: Vec<String> = changes.collect();
+    for (own, _) in stateful {
+        lines.push(format!(
             "warning: {} has data, which a new image may change beyond any revert; to leave it out, use --only",
             own.object
-        )
-    };
-    changes
-        .chain(stateful.map(warn_of_data))
-        .chain(unused.map(warn))
-        .collect()
+        ));
+    }
+    for source in unused {
+        lines.push(format!(
+            "warning: {} of {} matches no container, and was not promoted",
+            source.image, source.object
+        ));
+    }
+    lines
 }
 
 /// Returns the images of a task if the cluster, not only the last report, shows that it is healthy.

@@ -4,7 +4,7 @@ use cli_base::{CommandResult, failure::Failure, report, ui::Ui};
 use cli_runs::{find, options::WaitOptions, wait};
 use client::{Accepted, Client};
 use schema::kinds::Kind;
-use task_model::{Problem, Revision, State, TaskStatus, status::REVERTED, trial::TrialStep};
+use task_model::{Revision, State, TaskStatus, status::REVERTED, trial::TrialStep};
 
 use crate::options::{ApproveOptions, RerunOptions, RestartOptions};
 
@@ -100,9 +100,13 @@ pub async fn rerun_job(client: &Client, options: RerunOptions, ui: &mut Ui) -> C
         .revisions
         .iter()
         .find(|revision| revision.state != State::Rejected);
-    let is_cause = |problem: &Problem| problem.is_error() && problem.object == *job;
-    let failed = newest
-        .filter(|newest| newest.state == State::Failed && newest.problems.iter().any(is_cause));
+    let failed = newest.filter(|newest| {
+        newest.state == State::Failed
+            && newest
+                .problems
+                .iter()
+                .any(|problem| problem.is_error() && problem.object == *job)
+    });
     let revision = failed.map_or_else(
         || find_running_revision(&status),
         |failed| Ok(failed.revision),
@@ -150,10 +154,10 @@ pub(crate) fn find_running_revision(status: &TaskStatus) -> Result<Revision, Fai
             .problems
             .iter()
             .any(|problem| problem.code == REVERTED);
-    status
-        .live_revision
-        .filter(|_| runs)
-        .ok_or_else(|| describe_unsettled(status, newest.revision, newest.state))
+    match status.live_revision {
+        Some(live) if runs => Ok(live),
+        _ => Err(describe_unsettled(status, newest.revision, newest.state)),
+    }
 }
 
 pub(crate) fn describe_unsettled(status: &TaskStatus, revision: Revision, state: State) -> Failure {

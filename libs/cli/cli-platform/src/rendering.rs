@@ -128,12 +128,16 @@ impl<'a> ManifestInput<'a> {
         recursive: bool,
         chart_options: &'a ChartOptions,
     ) -> Result<Self, Failure> {
-        let widen = |path: &PathBuf| match find_rendered_folder(path) {
-            Some(folder) if path.is_file() && folder.as_os_str().is_empty() => PathBuf::from("."),
-            Some(folder) if path.is_file() => folder.to_owned(),
-            _ => path.clone(),
-        };
-        let arguments = arguments.iter().map(widen).collect();
+        let arguments = arguments
+            .iter()
+            .map(|path| match find_rendered_folder(path) {
+                Some(folder) if path.is_file() && folder.as_os_str().is_empty() => {
+                    PathBuf::from(".")
+                }
+                Some(folder) if path.is_file() => folder.to_owned(),
+                _ => path.clone(),
+            })
+            .collect();
         let input = Self {
             arguments,
             recursive,
@@ -188,8 +192,10 @@ impl<'a> ManifestInput<'a> {
 
     /// Returns the name of the only folder or file. An archive has none, because its name changes with each version.
     pub fn find_default_name(&self) -> Option<DefaultName> {
+        if self.find_chart().is_some_and(|chart| !chart.is_dir()) {
+            return None;
+        }
         DefaultName::from_arguments(&self.arguments)
-            .filter(|_| self.find_chart().is_none_or(|chart| chart.is_dir()))
     }
 
     /// Returns the files and folders on which the manifests depend.

@@ -29,10 +29,9 @@ pub fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject>
         .keys()
         .chain(new.keys())
         .collect::<std::collections::BTreeSet<_>>();
-    let diff = |name| diff_object(name, old.get(name), new.get(name));
     let differs = names.into_iter().map(|name| DifferingObject {
         object: name.clone(),
-        diff: diff(name),
+        diff: diff_object(name, old.get(name), new.get(name)),
     });
     differs.filter(|one| !one.diff.is_empty()).collect()
 }
@@ -43,13 +42,16 @@ pub fn join_diffs(objects: &[DifferingObject]) -> String {
 }
 
 fn format_objects(rendered: &Rendered) -> BTreeMap<ObjectRef, String> {
-    let one = |o: &task_model::record::RenderedObject| {
-        (
-            object_reference(&o.manifest),
-            manifests::to_yaml(&o.manifest),
-        )
-    };
-    rendered.objects.iter().map(one).collect()
+    rendered
+        .objects
+        .iter()
+        .map(|o| {
+            (
+                object_reference(&o.manifest),
+                manifests::to_yaml(&o.manifest),
+            )
+        })
+        .collect()
 }
 
 fn object_reference(manifest: &Value) -> ObjectRef {

@@ -39,9 +39,10 @@ pub fn shorten_lines(diff: &str) -> Vec<String> {
         if !line.starts_with('-') || !change.added.is_empty() {
             change.show(&mut shown);
         }
-        match line.starts_with('-') {
-            true => change.removed.push(line),
-            false => shown.push(cut_line(line, 0..MAX_LINE_LENGTH)),
+        if line.starts_with('-') {
+            change.removed.push(line);
+        } else {
+            shown.push(cut_line(line, 0..MAX_LINE_LENGTH));
         }
     }
     change.show(&mut shown);

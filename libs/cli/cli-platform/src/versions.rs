@@ -35,31 +35,28 @@ pub async fn run(client: &Client, options: VersionsOptions, ui: &mut Ui) -> Comm
     }
     let board = client.versions(&selection).await?;
     refuse_unknown_environments(&options.environment, &board)?;
-    match options.check {
-        true => check::run(&board, options.max_behind, ui),
-        false => board::print_board(&board, ui),
+    if options.check {
+        check::run(&board, options.max_behind, ui)
+    } else {
+        board::print_board(&board, ui)
     }
 }
 
 /// Refuses names without a column. Otherwise, a misspelled environment would pass every check.
 fn refuse_unknown_environments(wanted: &[String], board: &VersionBoard) -> CommandResult {
-    let is_known = |name: &str| {
-        board
+    for name in wanted.iter().map(|name| name.trim()) {
+        let is_known = board
             .environments
             .iter()
-            .any(|one| one.name.as_str().eq_ignore_ascii_case(name))
-    };
-    match wanted
-        .iter()
-        .map(|name| name.trim())
-        .find(|name| !name.is_empty() && !is_known(name))
-    {
-        Some(unknown) => Err(
-            Failure::failed(format!("the board has no environment `{unknown}`"))
-                .hint("see all environments with `{marea} versions`"),
-        ),
-        None => Ok(()),
+            .any(|one| one.name.as_str().eq_ignore_ascii_case(name));
+        if !name.is_empty() && !is_known {
+            return Err(
+                Failure::failed(format!("the board has no environment `{name}`"))
+                    .hint("see all environments with `{marea} versions`"),
+            );
+        }
     }
+    Ok(())
 }
 
 /// Prints the board whenever it changes.

@@ -79,10 +79,11 @@ impl Fields {
     }
 
     fn add_differences(&mut self, items: &[Value]) {
-        // Applications are followed, and never applied.
-        let is_for_application =
-            |item: &Value| item["group"] == "argoproj.io" && item["kind"] == "Application";
-        for item in items.iter().filter(|item| !is_for_application(item)) {
+        for item in items {
+            // Applications are followed, and never applied.
+            if item["group"] == "argoproj.io" && item["kind"] == "Application" {
+                continue;
+            }
             match IgnoredDifference::parse(item) {
                 Ok(difference) => self.rules.ignored.push(difference),
                 Err(reason) => self

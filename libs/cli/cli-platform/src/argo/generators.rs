@@ -169,16 +169,10 @@ impl Expansion<'_> {
                 );
             }
         } else {
-            let is_visible = |folder: &&Path| {
-                !folder.as_os_str().is_empty()
-                    && !folder
-                        .iter()
-                        .any(|part| part.to_string_lossy().starts_with('.'))
-            };
             let folders: BTreeSet<_> = files
                 .iter()
                 .flat_map(|file| file.ancestors().skip(1))
-                .filter(is_visible)
+                .filter(|folder| is_visible(folder))
                 .collect();
             let paths = select_paths(folders.into_iter(), &git["directories"], true)?;
             found.extend(
@@ -209,6 +203,14 @@ impl Expansion<'_> {
         }
         Ok(parameters)
     }
+}
+
+/// Returns whether `folder` is below the root, and no part of it begins with a dot.
+fn is_visible(folder: &Path) -> bool {
+    !folder.as_os_str().is_empty()
+        && !folder
+            .iter()
+            .any(|part| part.to_string_lossy().starts_with('.'))
 }
 
 fn list_elements(list: &Value) -> Result<Vec<Value>, Failure> {

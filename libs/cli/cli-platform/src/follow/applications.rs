@@ -222,11 +222,11 @@ impl ApplicationReader {
                     Entry::new(content.clone(), None, subject.name.as_str(), &below)
                 }));
 
-                let is_idle = |object: &Value| {
+                let are_others_idle = children.others.iter().all(|object| {
                     is_setting_of_argo(object)
                         || (object["kind"] == "Namespace" && !rules.is_cluster_wide)
-                };
-                if children.failure.is_none() && children.others.iter().all(is_idle) {
+                });
+                if children.failure.is_none() && are_others_idle {
                     let count = children
                         .argo_objects
                         .iter()

@@ -132,12 +132,10 @@ impl Candidate<'_> {
 /// Decides about the files of a commit.
 pub(super) fn judge_commit(task: &TaskStatus, candidate: &Candidate<'_>) -> Decision {
     // Facts arrive in any order, and only the first one of a revision has its commit.
-    let has_command = |own: &RevisionStatus| {
+    let has_command = task.revisions.first().is_some_and(|own| {
         own.command == CommandKind::Delete || own.find_fact_time("task.submitted").is_some()
-    };
-    if !task.revisions.first().is_some_and(has_command)
-        || matches!(task.state, State::RollingBack | State::RollbackBlocked)
-    {
+    });
+    if !has_command || matches!(task.state, State::RollingBack | State::RollbackBlocked) {
         return Decision::Wait;
     }
 

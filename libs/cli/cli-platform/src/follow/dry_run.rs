@@ -228,10 +228,11 @@ fn judge_trial(subject: &Subject, trials: &Trials, owners: &Owners<'_>) -> Appli
 
     let mut notes = vec![];
     for error in &trial.errors {
-        let kind = trial
-            .kinds
-            .get(&error.object)
-            .filter(|_| error.code == manifests::KIND_NOT_SERVED);
+        let kind = if error.code == manifests::KIND_NOT_SERVED {
+            trial.kinds.get(&error.object)
+        } else {
+            None
+        };
         let definer = kind.and_then(|kind| {
             trials.iter().find(|(_, other)| {
                 other

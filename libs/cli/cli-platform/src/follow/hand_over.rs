@@ -57,11 +57,13 @@ pub(super) fn list_objects(upload: &Upload) -> Vec<ObjectName> {
 /// Returns true if a task gets an object that another one may have, and no other task may wait for it in turn.
 pub(super) fn may_wait_for_objects(task: &TaskStatus, upload: &Upload) -> bool {
     let objects = list_objects(upload);
-    let is_new = |object: &ObjectName| !task.objects.iter().any(|own| object.matches(&own.object));
+    let has_new = objects
+        .iter()
+        .any(|object| !task.objects.iter().any(|own| object.matches(&own.object)));
     // Nobody has looked for a taker if the task prunes nothing anyway.
     let may_give = upload.options.no_prune.is_some() && !list_dropped(task, &objects).is_empty();
 
-    !task.state.is_deletion() && !may_give && objects.iter().any(is_new)
+    !task.state.is_deletion() && !may_give && has_new
 }
 
 fn list_dropped<'a>(task: &'a TaskStatus, objects: &[ObjectName]) -> Vec<&'a ObjectRef> {
@@ -144,9 +146,10 @@ pub(super) async fn prune_leftovers(
         .iter()
         .any(|change| change.change.as_str() == "delete");
     // The status lists an object that was taken until a further revision.
-    let is_taken =
-        |object: &&ObjectRef| !plan.changes.iter().any(|change| change.object == **object);
-    if !deletes && (running.provenance.repair || !left.iter().any(is_taken)) {
+    let is_any_taken = left
+        .iter()
+        .any(|object| !plan.changes.iter().any(|change| change.object == **object));
+    if !deletes && (running.provenance.repair || !is_any_taken) {
         return Ok(());
     }
     if let Some(error) = plan.problems.iter().find(|problem| problem.is_error()) {

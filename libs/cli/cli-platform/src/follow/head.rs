@@ -292,10 +292,10 @@ impl HeadFollower {
             }
             Decision::Apply(earlier) => {
                 let same_as = known?.same_as.as_ref();
-                let is_same = |number: &Revision| {
+                let same = earlier.into_iter().find(|number| {
                     same_as == Some(&(task.id, *number, fingerprint.values.clone()))
-                };
-                match earlier.into_iter().find(is_same) {
+                });
+                match same {
                     Some(number) => Some(HeadCheck::of_revision(task, number, false, change?)),
                     None => refused,
                 }

@@ -308,11 +308,11 @@ impl<'a> InputFinder<'a> {
             .into_iter()
             .next()
             .unwrap_or_default();
-        let exists = |component: &str| {
+        argo::edit_kustomization(&mut content, options, |component: &str| {
             self.checkout
                 .exists(&remove_parents(&folder.join(component)))
-        };
-        argo::edit_kustomization(&mut content, options, exists).map_err(Failure::failed)?;
+        })
+        .map_err(Failure::failed)?;
 
         // The file may be a link to one that other overlays use.
         std::fs::remove_file(&file).map_err(describe_file_error)?;
@@ -496,10 +496,15 @@ impl<'a> InputFinder<'a> {
     async fn list_plugin_files(&mut self, folder: &Path) -> Result<Vec<String>, Failure> {
         self.checkout.include(&[folder.to_owned()]).await?;
         let place = self.checkout.locate(folder);
-        let is_file = |name: &String| self.checkout.is_file(&remove_parents(&folder.join(name)));
 
         match kustomization::list_plain_resources(&place) {
-            Some(files) if files.iter().all(is_file) => Ok(files),
+            Some(files)
+                if files
+                    .iter()
+                    .all(|name| self.checkout.is_file(&remove_parents(&folder.join(name)))) =>
+            {
+                Ok(files)
+            }
             _ => Err(Failure::failed(format!(
                 "the overlay in {} builds generators or transformers, whose addresses Marea cannot check; let it have \
                  nothing but `resources` with files",

@@ -107,17 +107,17 @@ impl Remotes {
             return self.followed.find_head(revision.name.as_deref());
         };
 
-        let read = async || {
-            let known = self.earlier.lock().clones.get(address).cloned();
-            let repository = known.map_or_else(|| Repository::new(Address(address.clone())), Ok)?;
-            self.downloads
-                .lock()
-                .clones
-                .insert(address.clone(), repository.clone());
-            Branches::read(&repository).await
-        };
         self.branches
-            .get(address, read)
+            .get(address, async || {
+                let known = self.earlier.lock().clones.get(address).cloned();
+                let repository =
+                    known.map_or_else(|| Repository::new(Address(address.clone())), Ok)?;
+                self.downloads
+                    .lock()
+                    .clones
+                    .insert(address.clone(), repository.clone());
+                Branches::read(&repository).await
+            })
             .await?
             .find_head(revision.name.as_deref())
     }
@@ -159,24 +159,10 @@ impl Remotes {
     }
 
     async fn pull_chart(&self, reference: &ChartReference) -> Result<Arc<PulledChart>, Failure> {
-        let pull = async || {
-            if let Some(known) = self.earlier.lock().charts.get(reference) {
-                return Ok(known.clone());
-            }
-            if reference.is_in_registry() {
-                return Ok(Arc::new(reference.pull_from(None).await?));
-            }
-            let address = &reference.repository;
-            let index = self
-                .indexes
-                .get(address, async || {
-                    Ok(Arc::new(ChartIndex::read(address).await?))
-                })
-                .await?;
-            Ok(Arc::new(reference.pull_from(Some(&index)).await?))
-        };
-
-        let chart = self.charts.get(reference, pull).await?;
+        let chart = self
+            .charts
+            .get(reference, async || self.fetch_chart(reference).await)
+            .await?;
         if reference.is_exact() {
             self.downloads
                 .lock()
@@ -184,6 +170,24 @@ impl Remotes {
                 .insert(reference.clone(), chart.clone());
         }
         Ok(chart)
+    }
+
+    /// Returns the chart of the last round, or downloads it.
+    async fn fetch_chart(&self, reference: &ChartReference) -> Result<Arc<PulledChart>, Failure> {
+        if let Some(known) = self.earlier.lock().charts.get(reference) {
+            return Ok(known.clone());
+        }
+        if reference.is_in_registry() {
+            return Ok(Arc::new(reference.pull_from(None).await?));
+        }
+        let address = &reference.repository;
+        let index = self
+            .indexes
+            .get(address, async || {
+                Ok(Arc::new(ChartIndex::read(address).await?))
+            })
+            .await?;
+        Ok(Arc::new(reference.pull_from(Some(&index)).await?))
     }
 }
 

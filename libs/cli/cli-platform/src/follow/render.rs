@@ -139,12 +139,6 @@ pub(super) async fn prepare_input<'a>(
 
 /// Leaves a file alone that cannot be parsed, so that the server refuses it.
 fn take_argo_objects(files: &mut Vec<SourceFile>) -> Vec<Value> {
-    let is_for_argo = |object: &Value| {
-        object["apiVersion"] == ARGO_VERSION
-            && ["Application", "ApplicationSet", "AppProject"]
-                .iter()
-                .any(|kind| object["kind"] == *kind)
-    };
     let mut taken = vec![];
 
     files.retain_mut(|file| {
@@ -163,6 +157,13 @@ fn take_argo_objects(files: &mut Vec<SourceFile>) -> Vec<Value> {
     });
 
     taken
+}
+
+fn is_for_argo(object: &Value) -> bool {
+    object["apiVersion"] == ARGO_VERSION
+        && ["Application", "ApplicationSet", "AppProject"]
+            .iter()
+            .any(|kind| object["kind"] == *kind)
 }
 
 /// A Namespace in the files takes precedence over `managedNamespaceMetadata`, as in Argo CD.

@@ -3,7 +3,7 @@
 use cli_base::failure::Failure;
 use client::{Accepted, Client, RevisionOptions};
 use jiff::{SignedDuration, Timestamp};
-use task_model::{Health, Provenance, Revision, State, TaskStatus, status::RevisionStatus};
+use task_model::{Health, Provenance, Revision, State, TaskStatus};
 
 use crate::release::find_running_revision;
 
@@ -90,18 +90,13 @@ pub(super) async fn repeat_revision(
 
 /// Returns the revision to restore, if the task is not healthy and the pause after the last repair is over.
 pub(super) fn find_due_repair(task: &TaskStatus, now: Timestamp) -> Option<Revision> {
-    let find_age = |revision: &RevisionStatus| {
-        revision
-            .transitions
-            .first()
-            .map(|first| now.duration_since(first.time))
-    };
     let repairs = task
         .revisions
         .iter()
         .take_while(|revision| revision.provenance.repair);
     let ages: Vec<_> = repairs
-        .filter_map(find_age)
+        .filter_map(|revision| revision.transitions.first())
+        .map(|first| now.duration_since(first.time))
         .take_while(|age| *age < MEMORY_TIME)
         .collect();
     let pause = ages

@@ -77,12 +77,14 @@ impl Head {
     }
 
     pub(super) async fn read_snapshot(&self) -> Result<Arc<Snapshot>, Failure> {
-        let read = async || {
-            self.repository.fetch_history(&self.reference).await?;
-            self.repository.fetch_files(self.commit()).await?;
-            Snapshot::read(&self.repository, self.commit()).await
-        };
-        self.snapshot.get_or_try_init(read).await.cloned()
+        self.snapshot
+            .get_or_try_init(|| async {
+                self.repository.fetch_history(&self.reference).await?;
+                self.repository.fetch_files(self.commit()).await?;
+                Snapshot::read(&self.repository, self.commit()).await
+            })
+            .await
+            .cloned()
     }
 
     /// Returns those commits from an earlier one to the head that have the head's files with these pathspecs. Is empty if

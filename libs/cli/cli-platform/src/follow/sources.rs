@@ -159,11 +159,11 @@ impl SourceFiles {
             .list_files()
             .filter_map(argo::split_reference)
         {
-            let is_meant = |other: &Source| {
+            let meant = subject.sources.iter().position(|other| {
                 other.reference.as_deref() == Some(name)
                     && matches!(other.origin, Origin::Git { .. })
-            };
-            let Some(index) = subject.sources.iter().position(is_meant) else {
+            });
+            let Some(index) = meant else {
                 return Err(Failure::failed(format!(
                     "`${name}/{path}` needs a source in Git with `ref: {name}`"
                 )));

@@ -97,7 +97,10 @@ impl TaskFollower {
             siblings,
         };
 
-        let Some(approval) = approval.filter(|_| self.subject().is_manual) else {
+        if !self.subject().is_manual {
+            return Ok((commit, false));
+        }
+        let Some(approval) = approval else {
             return Ok((commit, false));
         };
         let Some(approved) = find_approved_head(self.subject(), &commit, &approval).await? else {

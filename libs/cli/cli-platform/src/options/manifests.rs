@@ -41,12 +41,11 @@ pub struct ChartOptions {
 impl ChartOptions {
     /// Returns the chart of `--chart`.
     pub fn find_reference(&self) -> Result<Option<ChartReference>, cli_base::failure::Failure> {
-        let parse = |name: &String| {
-            ChartReference::parse(name, self.repo.as_deref(), self.chart_version.as_deref())
-        };
         self.chart_name
             .as_ref()
-            .map(parse)
+            .map(|name| {
+                ChartReference::parse(name, self.repo.as_deref(), self.chart_version.as_deref())
+            })
             .transpose()
             .map_err(cli_base::failure::Failure::usage)
     }

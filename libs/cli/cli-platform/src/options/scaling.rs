@@ -95,8 +95,9 @@ fn parse_end(text: &str) -> Result<Timestamp, String> {
         .filter(|text| !text.contains(':'))
         .and_then(duration::parse_positive);
     let end = length.and_then(|length| Timestamp::now().checked_add(length).ok());
-    let parse = || {
-        parse_time(text).map_err(|expected| format!("{expected}, or a length of time such as 2h"))
-    };
-    end.map_or_else(parse, Ok)
+    match end {
+        Some(end) => Ok(end),
+        None => parse_time(text)
+            .map_err(|expected| format!("{expected}, or a length of time such as 2h")),
+    }
 }

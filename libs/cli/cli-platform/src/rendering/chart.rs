@@ -284,15 +284,17 @@ fn find_place(output: &str, chart: &Path, values: &ChartValues) -> Option<String
 
 /// Returns true for a hook that is only a test. `--skip-tests` would also drop one that has further events.
 fn is_test(document: &str) -> bool {
-    let has_only_tests = |object: &Value| {
-        let events = object["metadata"]["annotations"]["helm.sh/hook"].as_str();
-        events.is_some_and(|events| {
-            events
-                .split(',')
-                .all(|event| event.trim().starts_with("test"))
-        })
-    };
     document.contains("helm.sh/hook") && parse_documents(document).iter().any(has_only_tests)
+}
+
+/// Returns whether `object` is a hook whose events are all tests.
+fn has_only_tests(object: &Value) -> bool {
+    let events = object["metadata"]["annotations"]["helm.sh/hook"].as_str();
+    events.is_some_and(|events| {
+        events
+            .split(',')
+            .all(|event| event.trim().starts_with("test"))
+    })
 }
 
 fn split_output(chart: &Path, output: &str) -> Vec<RenderedFile> {

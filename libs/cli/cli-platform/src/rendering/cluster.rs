@@ -300,13 +300,12 @@ async fn answer(
 
 impl Shared {
     async fn read_capabilities(&self) -> Result<&Capabilities, Failure> {
-        let read = async || {
-            Ok(self
-                .client
-                .get_capabilities(&self.task, self.target.as_deref())
-                .await?)
-        };
-        self.capabilities.get_or_try_init(read).await
+        self.capabilities
+            .get_or_try_init(|| async {
+                let target = self.target.as_deref();
+                Ok(self.client.get_capabilities(&self.task, target).await?)
+            })
+            .await
     }
 
     async fn read_document(&self, path: &str) -> Result<Option<Value>, Failure> {

@@ -69,19 +69,18 @@ pub fn list_resources(objects: &[Value]) -> Vec<(String, ApiResource)> {
 
 /// Makes up a resource for each kind that Helm has refused in this message, because the cluster lacks it.
 pub(super) fn list_missing_resources(message: &str) -> Vec<(String, ApiResource)> {
-    let read = |rest: &str| {
-        let (kind, rest) = rest.split_once("\" in version \"")?;
-        let resource = ApiResource {
-            name: format!("{}s", kind.to_lowercase()),
-            kind: kind.to_owned(),
-            namespaced: true,
-        };
-        Some((rest.split_once('"')?.0.to_owned(), resource))
-    };
     message
         .split("no matches for kind \"")
         .skip(1)
-        .filter_map(read)
+        .filter_map(|rest| {
+            let (kind, rest) = rest.split_once("\" in version \"")?;
+            let resource = ApiResource {
+                name: format!("{}s", kind.to_lowercase()),
+                kind: kind.to_owned(),
+                namespaced: true,
+            };
+            Some((rest.split_once('"')?.0.to_owned(), resource))
+        })
         .collect()
 }
 
@@ -140,11 +139,9 @@ fn remove_definitions(
     let mut names = vec![];
 
     for file in files.iter_mut() {
-        let is_removed =
-            |object: &Value| object["kind"] == DEFINITION && matches(read_name(object));
         let (removed, others): (Vec<_>, Vec<_>) = parse_documents(&file.content)
             .into_iter()
-            .partition(is_removed);
+            .partition(|object| object["kind"] == DEFINITION && matches(read_name(object)));
         if !removed.is_empty() {
             names.extend(removed.iter().map(|object| read_name(object).to_owned()));
             file.content = super::write_documents(&others);

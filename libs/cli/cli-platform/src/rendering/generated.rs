@@ -319,11 +319,13 @@ impl GeneratedValues {
 
     /// Returns true if the next revision will have the same text at this place.
     pub(super) fn is_kept(&self, object: usize, place: &Place) -> bool {
-        let is_lasting = |number: &usize| self.texts[self.parts[*number].text].role == Role::Value;
         self.texts.iter().any(|text| {
             (text.object, &text.place) == (object, place)
                 && !text.parts.is_empty()
-                && text.parts.iter().all(is_lasting)
+                && text
+                    .parts
+                    .iter()
+                    .all(|number| self.texts[self.parts[*number].text].role == Role::Value)
         })
     }
 }

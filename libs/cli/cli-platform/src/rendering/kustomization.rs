@@ -144,9 +144,10 @@ pub fn find_address(entry: &str) -> Option<String> {
         return Some(entry);
     }
 
-    let is_name = |user: &str| user.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
     let (user, place) = match entry.split_once('@') {
-        Some((user, place)) if is_name(user) => (user, place),
+        Some((user, place)) if user.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') => {
+            (user, place)
+        }
         _ => ("", entry.as_str()),
     };
     let (host, path) = place.split_once([':', '/'])?;

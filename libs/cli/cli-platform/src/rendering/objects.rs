@@ -52,24 +52,24 @@ pub(super) fn write_files(files: &mut [RenderedFile], mut objects: &[Value]) {
 
 /// Returns for each object its version in another rendering; null if there is none.
 pub(super) fn align_objects(objects: &[Value], others: &[Value]) -> Vec<Value> {
-    let is_same = |one: &Value, other: &Value| {
-        name_object(one) == name_object(other)
-            && one["metadata"]["namespace"] == other["metadata"]["namespace"]
-    };
-
     let mut aligned = vec![];
     for (index, object) in objects.iter().enumerate() {
         let at_index = others.get(index);
         let named = at_index
             .into_iter()
             .chain(others)
-            .find(|other| is_same(object, other));
+            .find(|other| is_same_object(object, other));
         // The name itself may be random.
         let renamed = at_index
             .filter(|other| others.len() == objects.len() && other["kind"] == object["kind"]);
         aligned.push(named.or(renamed).cloned().unwrap_or_default());
     }
     aligned
+}
+
+fn is_same_object(one: &Value, other: &Value) -> bool {
+    name_object(one) == name_object(other)
+        && one["metadata"]["namespace"] == other["metadata"]["namespace"]
 }
 
 /// Returns `Kind/name`.

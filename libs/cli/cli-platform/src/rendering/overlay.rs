@@ -238,10 +238,13 @@ fn take_origin(object: &mut Value) -> Option<Value> {
 
 /// Returns the path of the file that an origin names, if it is on this computer. It is relative if possible.
 fn locate_origin(wrapper: &Path, origin: &Value) -> Option<PathBuf> {
+    if !origin["repo"].is_null() {
+        return None;
+    }
+
     let relative = origin["path"]
         .as_str()
-        .or(origin["configuredIn"].as_str())
-        .filter(|_| origin["repo"].is_null())?;
+        .or(origin["configuredIn"].as_str())?;
     let mut path = wrapper.to_owned();
     for part in Path::new(relative).components() {
         match part {

@@ -65,11 +65,11 @@ impl ChartReference {
             (None, _) => return Err("expected --chart NAME --repo URL, or --chart oci://HOST/PATH; for a chart on this computer, use -f".to_owned()),
         };
 
-        let is_part = |part: &str| {
+        let is_name = name.split('/').all(|part| {
             part.starts_with(|c: char| c.is_ascii_alphanumeric())
                 && !part.contains(['%', '?', '#', '\\'])
-        };
-        if !name.split('/').all(is_part) {
+        });
+        if !is_name {
             return Err(format!("`{name}` is not the name of a chart"));
         }
         Ok(Self {

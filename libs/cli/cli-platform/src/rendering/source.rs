@@ -413,12 +413,16 @@ impl Renderings {
     ) -> Vec<&Value> {
         let mut varying = vec![];
         for (index, (object, again)) in self.first.iter().zip(&self.again).enumerate() {
-            let varies = |place: Place| {
+            if manifests::is_never_updated(object) {
+                continue;
+            }
+
+            let varies = list_places(object).into_iter().any(|place| {
                 object.pointer(&place.pointer) != again.pointer(&place.pointer)
                     && !generated.is_kept(index, &place)
                     && !checksums.contains(&(index, place))
-            };
-            if !manifests::is_never_updated(object) && list_places(object).into_iter().any(varies) {
+            });
+            if varies {
                 varying.push(object);
             }
         }

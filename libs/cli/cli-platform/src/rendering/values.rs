@@ -94,21 +94,17 @@ impl ChartValues {
             .try_for_each(|file| refuse_stand_in(file))?;
 
         // Helm applies --set-string after --set, whatever their order.
-        let is_replaced = |parameter: &String| {
+        for parameter in &settings.parameters {
             let key = parameter.split('=').nth(1).unwrap_or_default();
-            options
+            let is_replaced = options
                 .set
                 .iter()
                 .flat_map(|pairs| pairs.split(','))
-                .any(|pair| pair.split('=').next() == Some(key))
-        };
-        values.arguments.extend(
-            settings
-                .parameters
-                .iter()
-                .filter(|parameter| !is_replaced(parameter))
-                .cloned(),
-        );
+                .any(|pair| pair.split('=').next() == Some(key));
+            if !is_replaced {
+                values.arguments.push(parameter.clone());
+            }
+        }
         values
             .arguments
             .extend(settings.helm_options.iter().cloned());

@@ -187,15 +187,11 @@ pub async fn replay(client: &Client, options: &ReplayOptions, ui: &mut Ui) -> Co
         Err(Error::Refused(refusal))
             if refusal.body.status == 422 && !refusal.body.errors.is_empty() =>
         {
-            let named = |problem: Problem| Problem {
+            let problems = refusal.body.errors.into_iter().map(|problem| Problem {
                 file: file.name.clone(),
                 ..problem
-            };
-            return Err(report_problems(
-                &sources,
-                refusal.body.errors.into_iter().map(named).collect(),
-                ui,
-            ));
+            });
+            return Err(report_problems(&sources, problems.collect(), ui));
         }
         answer => answer.map_err(rule_failure)?,
     };

@@ -166,18 +166,17 @@ fn read_entries(map: &Root, file: &str) -> Vec<RuleText> {
     let Some(Node::Map(entries)) = find_value(map, &["data"]).map(|data| &data.value) else {
         return vec![];
     };
-    let read_entry = |value: &Root| {
-        let text = read_text(value)?;
-        let place = find_place(value, text, file);
-        Some(RuleText {
-            content: text.to_owned(),
-            namespace: Some(namespace.clone()),
-            place,
-        })
-    };
     entries
         .iter()
-        .filter_map(|(_, value)| read_entry(value))
+        .filter_map(|(_, value)| {
+            let text = read_text(value)?;
+            let place = find_place(value, text, file);
+            Some(RuleText {
+                content: text.to_owned(),
+                namespace: Some(namespace.clone()),
+                place,
+            })
+        })
         .collect()
 }
 

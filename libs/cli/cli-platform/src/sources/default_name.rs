@@ -67,8 +67,10 @@ impl DefaultName {
 /// again.
 fn name_without_letters(text: &str) -> Option<TaskName> {
     if text.is_ascii() {
-        let has_digits = text.contains(|c: char| c.is_ascii_digit());
-        return TaskName::from_text(&format!("task-{text}")).filter(|_| has_digits);
+        if !text.contains(|c: char| c.is_ascii_digit()) {
+            return None;
+        }
+        return TaskName::from_text(&format!("task-{text}"));
     }
     let hash = hex::encode(Sha256::digest(text));
     format!("task-{}", &hash[..8]).parse().ok()

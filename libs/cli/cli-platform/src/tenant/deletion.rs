@@ -131,8 +131,11 @@ fn describe_deletion(name: &TenantName, remains: &TenantRemains, program: &str) 
 }
 
 fn describe_purge(name: &TenantName, remains: &TenantRemains) -> String {
-    let is_left = |one: &LeftObject| matches!(one.state, LeftState::HandedOver | LeftState::Denied);
-    let (left, objects): (Vec<_>, Vec<_>) = remains.objects.iter().cloned().partition(is_left);
+    let (left, objects): (Vec<_>, Vec<_>) = remains
+        .objects
+        .iter()
+        .cloned()
+        .partition(|one| matches!(one.state, LeftState::HandedOver | LeftState::Denied));
     let removed = format_list(describe_remains(&TenantRemains {
         objects,
         ..remains.clone()

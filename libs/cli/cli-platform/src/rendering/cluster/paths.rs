@@ -75,8 +75,14 @@ fn list_groups(capabilities: &Capabilities) -> Value {
         }
     }
 
-    let describe = |(name, versions): (&str, Vec<Value>)| json!({"name": name, "preferredVersion": versions[0], "versions": versions});
-    json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups.into_iter().map(describe).collect::<Value>()})
+    let groups: Value = groups
+        .into_iter()
+        .map(|(name, versions)| {
+            let preferred = &versions[0];
+            json!({"name": name, "preferredVersion": preferred, "versions": versions})
+        })
+        .collect();
+    json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups})
 }
 
 /// Returns the body of an error.

@@ -199,16 +199,18 @@ pub(super) fn locate_parts<'a>(
 
     locate_in_equal_text(text, parts, live).or_else(|| {
         let mut end = 0;
-        let locate = |part: &Range<usize>| {
-            let before = &text[std::mem::replace(&mut end, part.end)..part.start];
-            let start = if part.start == 0 {
-                0
-            } else {
-                find_context(text, before, live)?
-            };
-            take_part(text, part, &live[start..])
-        };
-        parts.iter().map(locate).collect()
+        parts
+            .iter()
+            .map(|part| {
+                let before = &text[std::mem::replace(&mut end, part.end)..part.start];
+                let start = if part.start == 0 {
+                    0
+                } else {
+                    find_context(text, before, live)?
+                };
+                take_part(text, part, &live[start..])
+            })
+            .collect()
     })
 }
 

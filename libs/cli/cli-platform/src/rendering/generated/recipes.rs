@@ -249,10 +249,11 @@ fn overlap(one: &[u8], other: &[u8]) -> bool {
 fn has_fixed_value(line: &[u8]) -> bool {
     let words = list_encoded_words(line);
     FIXED_VALUES.iter().any(|value| {
-        let is_fixed = |text: &[u8]| text.iter().all(|byte| value.as_bytes().contains(byte));
         line.contains_str(value)
             || STANDARD.encode(line).starts_with(value)
-            || words.iter().any(|(_, decoded)| is_fixed(decoded))
+            || words
+                .iter()
+                .any(|(_, decoded)| decoded.iter().all(|byte| value.as_bytes().contains(byte)))
     })
 }
 

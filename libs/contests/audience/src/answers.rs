@@ -113,8 +113,9 @@ impl Answers {
             }
         }
 
-        let join =
-            |texts: Vec<&str>| FieldValue::Text(texts.join(&CHOICE_SEPARATOR.to_string()).into());
-        definition.check_values(id, voter, texts.into_iter().map(join).collect())
+        let values = texts.into_iter().map(|texts: Vec<&str>| {
+            FieldValue::Text(texts.join(&CHOICE_SEPARATOR.to_string()).into())
+        });
+        definition.check_values(id, voter, values.collect())
     }
 }

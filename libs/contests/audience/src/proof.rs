@@ -61,15 +61,14 @@ impl Identity {
 
 /// Returns the voter's name in the ballot log. With `voters.per`, each choice has a name of its own.
 pub fn name_voter(identity: Identity, choice: Option<&str>) -> String {
-    let of_choice = |choice: &str| {
-        Identity::from_hash(
-            &Sha256::new_with_prefix(identity.0)
-                .chain_update(choice)
-                .finalize()
-                .into(),
-        )
+    let Some(choice) = choice else {
+        return hex::encode(identity.0);
     };
-    hex::encode(choice.map_or(identity, of_choice).0)
+
+    let hash = Sha256::new_with_prefix(identity.0)
+        .chain_update(choice)
+        .finalize();
+    hex::encode(Identity::from_hash(&hash.into()).0)
 }
 
 /// Secret with which a browser reads its own ballots in a contest with corrections. It cannot cast any.

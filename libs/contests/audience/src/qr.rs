@@ -38,14 +38,18 @@ pub fn print_qr_code(text: &str) -> Vec<String> {
         return vec![];
     };
     let span = -MARGIN..code.size() + MARGIN;
-    let draw = |x, y| match (code.get_module(x, y), code.get_module(x, y + 1)) {
+    span.clone()
+        .step_by(2)
+        .map(|y| span.clone().map(|x| draw_modules(&code, x, y)).collect())
+        .collect()
+}
+
+/// Returns the character for the module at `x` and `y` and the one below it.
+fn draw_modules(code: &QrCode, x: i32, y: i32) -> char {
+    match (code.get_module(x, y), code.get_module(x, y + 1)) {
         (false, false) => '█',
         (false, true) => '▀',
         (true, false) => '▄',
         (true, true) => ' ',
-    };
-    span.clone()
-        .step_by(2)
-        .map(|y| span.clone().map(|x| draw(x, y)).collect())
-        .collect()
+    }
 }

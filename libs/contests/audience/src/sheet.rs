@@ -36,9 +36,9 @@ const MAX_NAME_BYTES: usize = 4 * MAX_TEXT_LENGTH;
 /// Returns true if voters get a sheet: they are devices or codes, and may correct numbers for each choice.
 pub fn has_sheet(definition: &Definition) -> bool {
     let voters = definition.voters;
-    let is_number = |field: &BallotField| matches!(field.field_type, FieldType::Integer { .. });
     let has_numbers = list_score_fields(definition).next().is_some()
-        && list_score_fields(definition).all(is_number);
+        && list_score_fields(definition)
+            .all(|field| matches!(field.field_type, FieldType::Integer { .. }));
     voters.corrections && voters.per.is_some() && definition.needs_proof() && has_numbers
 }
 
@@ -130,20 +130,19 @@ impl Sheet<'_> {
 
     /// Returns only the answers that the judge has changed, as if nothing had been saved before.
     pub fn keep_changes(answers: &Answers) -> Answers {
-        let is_change = |(input, text): &&(String, String)| {
+        let changes = answers.pairs().iter().filter(|(input, text)| {
             !input.starts_with('_')
                 && (input == JUDGE_FIELD
                     || text.trim() != answers.get(&format!("{SAVED_PREFIX}{input}")))
-        };
-        Answers::new(answers.pairs().iter().filter(is_change).cloned().collect())
+        });
+        Answers::new(changes.cloned().collect())
     }
 
     /// Returns true if a sent sheet differs from the one that was shown.
     pub fn has_changes(answers: &Answers) -> bool {
-        let is_change = |(input, text): &(String, String)| {
+        answers.pairs().iter().any(|(input, text)| {
             !input.starts_with('_') && text.trim() != answers.get(&format!("{SAVED_PREFIX}{input}"))
-        };
-        answers.pairs().iter().any(is_change)
+        })
     }
 
     /// Returns the voter whose sheet was sent; `None` for any other form.
@@ -170,11 +169,10 @@ impl Sheet<'_> {
     /// The names of the inputs with a wrong answer.
     pub fn list_changes<'p>(&self, proof: &'p str) -> Result<Vec<Ballot<'p>>, Vec<String>> {
         let definition = self.definition;
-        let is_changed = |row: &str| {
-            list_score_fields(definition).any(|field| self.is_changed(&name_input(field, row)))
-        };
         let mut rows: Vec<_> = list_rows(definition)
-            .filter(|(_, row)| is_changed(row))
+            .filter(|(_, row)| {
+                list_score_fields(definition).any(|field| self.is_changed(&name_input(field, row)))
+            })
             .collect();
         if rows.is_empty() && self.is_changed(JUDGE_FIELD) {
             // A new name needs a ballot that carries it.
@@ -190,20 +188,20 @@ impl Sheet<'_> {
         let mut ballots = Vec::new();
         let mut wrong_inputs = Vec::new();
         for (choice, row) in rows {
-            let read = |(position, field): (usize, &BallotField)| {
-                let is_choice = Some(position) == definition.voters.per;
-                let text = if is_choice {
-                    choice
-                } else {
-                    self.answers.get(&name_input(field, row))
-                };
-                FieldValue::Text(text.to_owned().into())
-            };
-            match definition.check_values(
-                "",
-                proof,
-                definition.fields.iter().enumerate().map(read).collect(),
-            ) {
+            let values = definition
+                .fields
+                .iter()
+                .enumerate()
+                .map(|(position, field)| {
+                    let is_choice = Some(position) == definition.voters.per;
+                    let text = if is_choice {
+                        choice
+                    } else {
+                        self.answers.get(&name_input(field, row))
+                    };
+                    FieldValue::Text(text.to_owned().into())
+                });
+            match definition.check_values("", proof, values.collect()) {
                 Ok(ballot) => ballots.push(ballot),
                 Err(faults) => {
                     let wrong = definition

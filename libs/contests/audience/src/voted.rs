@@ -33,10 +33,10 @@ impl SentBallots {
             .strip_prefix(&sent.to_cookie())
             .unwrap_or_default()
             .split('.');
-        let is_mark =
-            |mark: &&str| mark.len() == DIGITS && mark.bytes().all(|byte| byte.is_ascii_hexdigit());
         sent.marks = marks
-            .filter(is_mark)
+            .filter(|mark| {
+                mark.len() == DIGITS && mark.bytes().all(|byte| byte.is_ascii_hexdigit())
+            })
             .take(MAX_MARKS)
             .map(str::to_owned)
             .collect();

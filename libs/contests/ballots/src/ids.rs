@@ -169,8 +169,9 @@ impl BucketRequest {
         let mut by_member = HashMap::<u128, Self>::default();
         for (claim, outcome) in self.claims.iter().zip(&self.outcomes) {
             if *outcome == IdOutcome::Overflow {
-                let create = || Self::new(&self.contest, name_overflow(name, claim.member), rest);
-                let request = by_member.entry(claim.member).or_insert_with(create);
+                let request = by_member.entry(claim.member).or_insert_with(|| {
+                    Self::new(&self.contest, name_overflow(name, claim.member), rest)
+                });
                 request.claims.push(*claim);
             }
         }

@@ -42,13 +42,15 @@ pub(crate) fn stream_range<'a>(
     contest: &str,
     range: EntryRange,
 ) -> EntryStream<'a> {
-    let read_next = move |(contest, range): (String, EntryRange)| async move {
-        let page = ledger.read_entries(&contest, &range).await?;
-        let rest = page
-            .last()
-            .map(|last| (contest, range.continue_after(last)));
-        Ok::<_, Error>(rest.map(|rest| (stream::iter(page.into_iter().map(Ok)), rest)))
-    };
-    let pages = stream::try_unfold((contest.to_owned(), range), read_next);
+    let pages = stream::try_unfold(
+        (contest.to_owned(), range),
+        move |(contest, range): (String, EntryRange)| async move {
+            let page = ledger.read_entries(&contest, &range).await?;
+            let rest = page
+                .last()
+                .map(|last| (contest, range.continue_after(last)));
+            Ok::<_, Error>(rest.map(|rest| (stream::iter(page.into_iter().map(Ok)), rest)))
+        },
+    );
     pages.try_flatten().boxed()
 }

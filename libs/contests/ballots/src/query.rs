@@ -105,18 +105,19 @@ impl LogQuery {
         ballot: &DecodedBallot<'_>,
         verdict: BallotVerdict,
     ) -> bool {
-        let has_value = |filter: &FieldFilter| {
-            let mut values = batch.header.fields.iter().zip(batch.values(ballot));
-            let found = values.find(|(field, _)| field.name == filter.name());
-            filter.matches(found.map_or(&FieldValue::Missing, |(_, value)| value))
-        };
         let is_counted = verdict == BallotVerdict::Counted;
-        let has_voter = |voter| ballot.voter.is_some_and(|name| is_same_text(name, voter));
 
         self.counted.is_none_or(|wanted| wanted == is_counted)
-            && self.voter.as_deref().is_none_or(has_voter)
+            && self
+                .voter
+                .as_deref()
+                .is_none_or(|voter| ballot.voter.is_some_and(|name| is_same_text(name, voter)))
             && self.id.iter().all(|id| ballot.id.to_string() == *id)
-            && self.fields.iter().all(has_value)
+            && self.fields.iter().all(|filter| {
+                let mut values = batch.header.fields.iter().zip(batch.values(ballot));
+                let found = values.find(|(field, _)| field.name == filter.name());
+                filter.matches(found.map_or(&FieldValue::Missing, |(_, value)| value))
+            })
     }
 }
 

@@ -212,10 +212,9 @@ fn find_log_name(key: &str) -> Option<String> {
 }
 
 fn round_prefix(log_name: &str) -> Result<String, Error> {
-    let invalid = || Error::Corrupt {
+    let (contest, round) = parse_log_name(log_name).ok_or_else(|| Error::Corrupt {
         key: ACCEPTED.to_owned(),
         reason: "not the name of a contest".to_owned(),
-    };
-    let (contest, round) = parse_log_name(log_name).ok_or_else(invalid)?;
+    })?;
     Ok(format!("{ACCEPTED}{contest}/{round}/"))
 }

@@ -156,13 +156,12 @@ impl CatalogLog {
     async fn apply_new_changes(&self, catalog: &mut Arc<Catalog>) -> Result<(), Error> {
         let mut width = 1;
         loop {
-            let read = |number| async move {
+            let reads = (catalog.number + 1..).take(width).map(|number| async move {
                 self.blobs
                     .read_json::<StoredChange>(&change_key(number))
                     .await
-            };
-            let mut changes =
-                stream::iter((catalog.number + 1..).take(width).map(read)).buffered(width);
+            });
+            let mut changes = stream::iter(reads).buffered(width);
             while let Some(change) = changes.try_next().await? {
                 let Some(change) = change else { return Ok(()) };
                 Arc::make_mut(catalog).apply(change.into());

@@ -356,10 +356,11 @@ impl ContestRecords {
             self.read_last_gate(name),
             self.blobs.read_json::<RevealRecord>(&key)
         )?;
-        let is_current = |record: &RevealRecord| {
-            record.gate == last.number && record.scheduled_end == definition.open.to
-        };
-        last.gate.revealed_from = record.filter(is_current).map(|record| record.place);
+        last.gate.revealed_from = record
+            .filter(|record| {
+                record.gate == last.number && record.scheduled_end == definition.open.to
+            })
+            .map(|record| record.place);
         Ok(last)
     }
 
@@ -466,8 +467,10 @@ impl ContestRecords {
     pub async fn read_last_gate(&self, name: &str) -> Result<NumberedGate, Error> {
         let changes = self.key(name, GATE_CHANGES)?;
         let entries = self.blobs.list(&changes, None, usize::MAX).await?;
-        let parse_number = |key: &str| key.strip_prefix(&changes)?.parse().ok();
-        let Some(number) = entries.last().and_then(|entry| parse_number(&entry.key)) else {
+        let last = entries
+            .last()
+            .and_then(|entry| entry.key.strip_prefix(&changes)?.parse().ok());
+        let Some(number) = last else {
             return Ok(self.create_first_gate());
         };
         let gate = self.blobs.read_json(&self.gate_key(name, number)?).await?;

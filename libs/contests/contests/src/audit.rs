@@ -168,17 +168,12 @@ impl Audit {
                 time: newest,
                 ..
             } = compared.count;
-            let without_entries = || {
-                (
-                    ProducerSummary {
-                        producer,
-                        newest,
-                        ..ProducerSummary::default()
-                    },
-                    None,
-                )
+            let without_entries = ProducerSummary {
+                producer,
+                newest,
+                ..ProducerSummary::default()
             };
-            sources.entry(producer).or_insert_with(without_entries).1 = Some(compared);
+            sources.entry(producer).or_insert((without_entries, None)).1 = Some(compared);
         }
         let parts: Vec<AuditedProducer> = sources
             .into_values()
@@ -195,14 +190,16 @@ impl Audit {
         let lost = sum(|p| p.lost) + unproven_loss;
         let loss_accepted = lost > 0 && lost == context.accepted_loss;
         let at_least = in_flight - unproven_loss;
-        let settle = |part: &AuditedProducer| {
-            let settled = part.producer.settled && (part.lost == 0 || loss_accepted);
-            ProducerAudit {
-                settled,
-                ..part.producer
-            }
-        };
-        let producers: Vec<ProducerAudit> = parts.iter().map(settle).collect();
+        let producers: Vec<ProducerAudit> = parts
+            .iter()
+            .map(|part| {
+                let settled = part.producer.settled && (part.lost == 0 || loss_accepted);
+                ProducerAudit {
+                    settled,
+                    ..part.producer
+                }
+            })
+            .collect();
         Self {
             contest: contest.to_owned(),
             accepted: sum(|p| p.producer.accepted).saturating_sub(late),
@@ -259,11 +256,12 @@ impl AuditedProducer {
         let gone = context.complete && summary.is_silent(context.now);
         let lost = if gone && summary.entries_confirmed < summary.confirmed {
             missing_ballots
-        } else {
-            let proven = compared.filter(|_| context.complete);
-            proven
+        } else if context.complete {
+            compared
                 .map_or(0, |compared| compared.count_missing(summary.ballots))
                 .min(missing_ballots)
+        } else {
+            0
         };
         // A batch that was never confirmed was never accepted.
         let has_ended = gone || (context.complete && context.is_final);

@@ -104,8 +104,8 @@ pub struct Batch<'a> {
 impl<'a> DecodedBallot<'a> {
     /// Returns the voter whose limit the ballot uses up. An organizer's entry only names one.
     pub fn find_limited_voter(&self) -> Option<&'a str> {
-        self.voter
-            .filter(|_| Ruling::of_tenant(self.tenant).is_none())
+        let voter = self.voter?;
+        Ruling::of_tenant(self.tenant).is_none().then_some(voter)
     }
 }
 

@@ -52,17 +52,19 @@ pub fn parse_typed(text: &str, decimals: u8) -> Option<i64> {
         0 => parse_whole(text),
         _ => parse(text.strip_prefix('+').unwrap_or(text), decimals),
     };
-    let has_other_notation = || {
-        remove_separators(text).is_some()
-            || notation::expand_fraction(text).is_some()
-            || (decimals > 0 && text.contains(['e', 'E']))
-    };
-    if plain.is_some() || !has_other_notation() {
+    if plain.is_some() || !has_other_notation(text, decimals) {
         return plain;
     }
     round(text, decimals)
         .filter(|rounded| rounded.is_exact)
         .map(|rounded| rounded.units)
+}
+
+/// Returns whether `text` has thousands separators, a fraction or an exponent.
+fn has_other_notation(text: &str, decimals: u8) -> bool {
+    remove_separators(text).is_some()
+        || notation::expand_fraction(text).is_some()
+        || (decimals > 0 && text.contains(['e', 'E']))
 }
 
 /// Parses like [`round`], but refuses `1,200` if the units are too large for its last digit.

@@ -454,51 +454,56 @@ impl Definition {
     /// Returns the first tally whose meaning differs from the same-named one in `other`. Their counts must not be added
     /// up.
     pub fn find_redefined_tally(&self, other: &Self) -> Option<&str> {
-        let differs = |tally: &&Tally| {
-            other.find_tally(&tally.name).is_some_and(|namesake| {
-                canonical::describe_counting(other, namesake)
-                    != canonical::describe_counting(self, tally)
-                    || self.widens_condition(other, namesake)
-            })
-        };
         self.tallies
             .iter()
-            .find(differs)
+            .find(|tally| {
+                other.find_tally(&tally.name).is_some_and(|namesake| {
+                    canonical::describe_counting(other, namesake)
+                        != canonical::describe_counting(self, tally)
+                        || self.widens_condition(other, namesake)
+                })
+            })
             .map(|tally| tally.name.as_str())
     }
 
     /// Returns true if this definition merges the choice in a condition of an earlier tally with another choice, whose
     /// ballots that tally has not counted.
     fn widens_condition(&self, earlier: &Self, tally: &Tally) -> bool {
-        let is_merged = |condition: &Condition| {
-            let before = &earlier.fields[condition.field];
-            let field = &self.fields[self.field_position(&before.name)?];
-            let ExpectedValue::Text(wanted) = &condition.value else {
-                return None;
-            };
-            let current = field.find_choice(wanted)?;
-            let mut others = before
-                .field_type
-                .values()
-                .iter()
-                .filter(|value| *value != wanted);
-            Some(others.any(|other| field.find_choice(other) == Some(current)))
-        };
         !self.voters.corrections
             && tally
                 .conditions
                 .iter()
-                .any(|condition| is_merged(condition) == Some(true))
+                .any(|condition| self.merges_wanted_choice(earlier, condition))
+    }
+
+    /// Returns whether the choice that `condition` of `earlier` asks for has since been merged with another one.
+    fn merges_wanted_choice(&self, earlier: &Self, condition: &Condition) -> bool {
+        let before = &earlier.fields[condition.field];
+        let Some(position) = self.field_position(&before.name) else {
+            return false;
+        };
+        let field = &self.fields[position];
+        let ExpectedValue::Text(wanted) = &condition.value else {
+            return false;
+        };
+        let Some(current) = field.find_choice(wanted) else {
+            return false;
+        };
+
+        let mut others = before
+            .field_type
+            .values()
+            .iter()
+            .filter(|value| *value != wanted);
+        others.any(|other| field.find_choice(other) == Some(current))
     }
 
     /// Returns the first key that differs from `earlier` and must not change after the first ballot, because voters could
     /// vote again or logged numbers would change their meaning.
     pub fn find_changed_rule(&self, earlier: &Self) -> Option<String> {
         let proof = |contest: &Self| {
-            contest
-                .audience
-                .filter(|_| contest.needs_proof())
-                .map(|audience| audience.voters)
+            let audience = contest.audience?;
+            contest.needs_proof().then_some(audience.voters)
         };
         let per = |contest: &Self| {
             contest
@@ -527,7 +532,11 @@ impl Definition {
                 self.is_secret() && self.has_other_voting_periods(earlier),
             ),
         ];
-        let find_changed_key = |field: &BallotField| {
+        if let Some((key, _)) = rules.into_iter().find(|(_, differs)| *differs) {
+            return Some(key.to_owned());
+        }
+
+        self.fields.iter().find_map(|field| {
             let before = &earlier.fields[earlier.field_position(&field.name)?];
             let keeps_names = field.keeps_names_of(before, per(self).as_ref() == Some(&field.name));
             let key = if field.is_ranked != before.is_ranked {
@@ -538,12 +547,7 @@ impl Definition {
                 "decimals"
             };
             Some(format!("fields.{}.{key}", field.name))
-        };
-        let rule = rules
-            .into_iter()
-            .find(|(_, differs)| *differs)
-            .map(|(key, _)| key.to_owned());
-        rule.or_else(|| self.fields.iter().find_map(find_changed_key))
+        })
     }
 
     /// Checks a changed definition, and computes its revision.
@@ -558,14 +562,17 @@ impl Definition {
 
     /// Returns true if ballots can have more keys than the tally allows.
     pub fn can_overflow(&self, tally: &Tally) -> bool {
-        let possible = |field: &usize| {
+        // Each order of the choices is a key of a runoff.
+        if tally.method == Method::Runoff {
+            return true;
+        }
+
+        let possible = tally.by.iter().map(|field| {
             self.fields
                 .get(*field)
                 .map_or(1, BallotField::count_possible_values)
-        };
-        // Each order of the choices is a key of a runoff.
-        tally.method == Method::Runoff
-            || tally.by.iter().map(possible).fold(1, u64::saturating_mul) > tally.max_keys as u64
+        });
+        possible.fold(1, u64::saturating_mul) > tally.max_keys as u64
     }
 
     /// Returns true if the contest draws a field, which needs a draw key.
@@ -576,9 +583,10 @@ impl Definition {
 
 /// Returns true if a contest may have this name. New contests may not have [`RESERVED_NAME`], either.
 pub fn is_contest_name(text: &str) -> bool {
-    let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     (1..=40).contains(&text.len())
-        && text.bytes().all(inner)
+        && text
+            .bytes()
+            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
         && !text.starts_with('-')
         && !text.ends_with('-')
 }

@@ -107,10 +107,10 @@ impl Forgetting {
             Ruling::read_entry(tenant, voter),
             Some((_, StrikeTarget::Ballot(_)))
         );
-        self.pseudonyms
-            .get(voter)
-            .filter(|_| !names_ballot)
-            .map(String::as_str)
+        if names_ballot {
+            return None;
+        }
+        self.pseudonyms.get(voter).map(String::as_str)
     }
 
     /// Returns the body of a batch without the voter.

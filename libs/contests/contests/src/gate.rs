@@ -194,28 +194,31 @@ impl Gate {
             None => period.from.is_none() && steps.first().is_none_or(|first| !first.open),
         };
         let opens_later = steps.iter().any(|s| s.open && s.at > now);
-        match is_open {
-            false if !opens_later => ContestState::Closed,
-            _ if self.withdrawn.is_some() => ContestState::Withdrawn,
-            true => ContestState::Open,
-            false => ContestState::Upcoming,
+        if !is_open && !opens_later {
+            ContestState::Closed
+        } else if self.withdrawn.is_some() {
+            ContestState::Withdrawn
+        } else if is_open {
+            ContestState::Open
+        } else {
+            ContestState::Upcoming
         }
     }
 
     /// Returns true if the contest is open from `now` until `until`.
     pub fn stays_open(&self, period: &OpenPeriod, now: Timestamp, until: Timestamp) -> bool {
-        let is_closing = |step: &GateStep| !step.open && now < step.at && step.at <= until;
         self.state_at(period, now) == ContestState::Open
-            && !self.all_steps(period).iter().any(is_closing)
+            && !self
+                .all_steps(period)
+                .iter()
+                .any(|step| !step.open && now < step.at && step.at <= until)
     }
 
     /// Returns the next time at which the state may change without a new command.
     pub fn next_change(&self, period: &OpenPeriod, now: Timestamp) -> Option<Timestamp> {
-        let can_change =
-            |step: &&GateStep| step.at > now && !(step.open && self.withdrawn.is_some());
         self.all_steps(period)
             .iter()
-            .find(can_change)
+            .find(|step| step.at > now && !(step.open && self.withdrawn.is_some()))
             .map(|step| step.at)
     }
 

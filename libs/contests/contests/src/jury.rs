@@ -63,10 +63,11 @@ pub struct Judge {
 impl Jury {
     /// Compares the current ballots with the choices. `None` if the contest has no jury.
     pub fn review(definition: &Definition, corrections: &Corrections<'_>) -> Option<Self> {
-        let per = definition
-            .voters
-            .per
-            .filter(|_| definition.voters.is_jury)?;
+        if !definition.voters.is_jury {
+            return None;
+        }
+
+        let per = definition.voters.per?;
         let choices = definition.fields[per].field_type.values();
         let name_field = definition.field_position(JUDGE_FIELD);
         let measured = definition.tallies[definition.board].measure.field();
@@ -82,17 +83,15 @@ impl Jury {
         versions.sort_unstable_by_key(|(version, _)| version.order);
         for (version, counts) in versions {
             let voter = version.voter;
-            let new = || Judge {
+            let judge = by_voter.entry(voter).or_insert_with(|| Judge {
                 name: name_judge(voter, None),
                 voter: voter.to_owned(),
                 missing: choices.to_vec(),
                 lacks_seat: corrections.lacks_seat(voter),
-            };
-            let judge = by_voter.entry(voter).or_insert_with(new);
-            let is_shown = |typed: &&str| {
-                name_field.is_some_and(|field| !definition.fields[field].is_removed(typed))
-            };
-            if let Some(typed) = version.find_text(name_field).filter(is_shown) {
+            });
+            if let Some(typed) = version.find_text(name_field)
+                && name_field.is_some_and(|field| !definition.fields[field].is_removed(typed))
+            {
                 judge.name = name_judge(voter, Some(typed));
             }
             if counts && measured.is_none_or(|field| version.values[field] != FieldValue::Missing) {
@@ -145,10 +144,10 @@ impl Jury {
 
     /// Returns true if the command has taken effect, or would change nothing.
     pub fn reflects(&self, command: &StrikeCommand) -> bool {
-        let is_named = |struck: &StruckScores| {
+        let is_struck = self.struck.iter().any(|struck| {
             Some(&struck.voter) == command.voter.as_ref() && struck.choice == command.choice
-        };
-        self.struck.iter().any(is_named) != command.undo
+        });
+        is_struck != command.undo
     }
 
     /// Returns one sentence for each judge who lacks a score. Empty if all scores are there.

@@ -227,9 +227,9 @@ impl LedgerEntry {
         limit: usize,
         has_counter: impl Fn(&str) -> bool,
     ) {
-        let is_excess =
-            |one: &mut Increment| strip_prefixes(&one.tally) == tally && !has_counter(&one.key);
-        let excess = Vec::from_iter(self.increments.extract_if(.., is_excess));
+        let excess = Vec::from_iter(self.increments.extract_if(.., |one| {
+            strip_prefixes(&one.tally) == tally && !has_counter(&one.key)
+        }));
         if !excess.is_empty() {
             let own = excess.iter().filter(|increment| increment.tally == tally);
             let amount = own.map(|increment| increment.amount).sum();

@@ -49,14 +49,15 @@ pub fn normalized(text: &str) -> Cow<'_, str> {
     {
         return Cow::Borrowed(text);
     }
-    let plain = |character| {
-        if NO_BREAK_SPACES.contains(&character) {
-            ' '
-        } else {
-            character
-        }
-    };
-    Cow::Owned(text.nfc().map(plain).collect())
+    Cow::Owned(text.nfc().map(replace_no_break_space).collect())
+}
+
+fn replace_no_break_space(character: char) -> char {
+    if NO_BREAK_SPACES.contains(&character) {
+        ' '
+    } else {
+        character
+    }
 }
 
 /// Returns the text that a name shares with all its spellings and letter cases. Upper case comes first, because `ß` and
@@ -93,15 +94,19 @@ pub fn straighten_quotes(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return text.into();
     }
-    let straighten = |character| match character {
-        '\u{2018}'..='\u{201b}' | '\u{2032}' | '\u{2039}' | '\u{203a}' | '\u{2bc}' | '\u{b4}' => {
-            '\''
-        }
-        '\u{201c}'..='\u{201f}' | '\u{2033}' | '\u{ab}' | '\u{bb}' => '"',
-        '\u{2010}'..='\u{2015}' | '\u{2212}' => '-',
-        other => other,
-    };
-    text.chars().map(straighten).collect()
+    text.chars()
+        .map(|character| match character {
+            '\u{2018}'..='\u{201b}'
+            | '\u{2032}'
+            | '\u{2039}'
+            | '\u{203a}'
+            | '\u{2bc}'
+            | '\u{b4}' => '\'',
+            '\u{201c}'..='\u{201f}' | '\u{2033}' | '\u{ab}' | '\u{bb}' => '"',
+            '\u{2010}'..='\u{2015}' | '\u{2212}' => '-',
+            other => other,
+        })
+        .collect()
 }
 
 /// Returns true for the soft hyphen, characters without a width, marks of direction, and selectors of variants.
@@ -115,17 +120,10 @@ pub(crate) fn is_invisible(character: char) -> bool {
 /// Returns the characters of a text in lower case, with accents after their letters. Lazy, so that comparing two
 /// different texts ends early.
 pub(crate) fn fold_letters(text: &str) -> impl Iterator<Item = char> {
-    let plain = |character| {
-        if NO_BREAK_SPACES.contains(&character) {
-            ' '
-        } else {
-            character
-        }
-    };
     text.nfd()
         .flat_map(char::to_uppercase)
         .flat_map(char::to_lowercase)
-        .map(plain)
+        .map(replace_no_break_space)
 }
 
 /// Returns the characters of a text in lower case and without accents.

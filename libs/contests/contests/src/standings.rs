@@ -146,10 +146,11 @@ pub struct Standings {
 impl Standings {
     /// Returns the warnings of all rankings in one text.
     pub fn format_warnings(&self) -> Option<String> {
-        let describe = |(name, ranking): (&String, &Ranking)| {
-            Some(format!("{name}: {}", ranking.format_warnings()?))
-        };
-        let mut warnings: Vec<String> = self.tallies.iter().filter_map(describe).collect();
+        let mut warnings: Vec<String> = self
+            .tallies
+            .iter()
+            .filter_map(|(name, ranking)| Some(format!("{name}: {}", ranking.format_warnings()?)))
+            .collect();
         for tally in &self.withheld {
             warnings.push(format!("{tally}: {WITHHELD_REASON}"));
         }

@@ -200,22 +200,18 @@ impl StrikeCommand {
     pub fn to_entry(&self, definition: &Definition) -> Result<Ballot<'_>, BallotFault> {
         let mut values = vec![FieldValue::Missing; definition.fields.len()];
         if let Some(choice) = &self.choice {
-            let per = definition
-                .voters
-                .per
-                .filter(|_| self.concerns_judge(definition));
-            let per = per.ok_or_else(|| {
-                BallotFault::new("choice", "contradiction", "only for a judge of a jury")
-            })?;
-            let listed = definition.fields[per].find_choice(choice.trim());
-            let unknown = || {
-                BallotFault::new(
-                    "choice",
-                    "not_a_value",
-                    "expected one of the contest's choices",
-                )
+            let per = match definition.voters.per {
+                Some(per) if self.concerns_judge(definition) => per,
+                _ => {
+                    let message = "only for a judge of a jury";
+                    return Err(BallotFault::new("choice", "contradiction", message));
+                }
             };
-            values[per] = FieldValue::Text(listed.ok_or_else(unknown)?.to_owned().into());
+            let Some(listed) = definition.fields[per].find_choice(choice.trim()) else {
+                let message = "expected one of the contest's choices";
+                return Err(BallotFault::new("choice", "not_a_value", message));
+            };
+            values[per] = FieldValue::Text(listed.to_owned().into());
         }
         Ok(Ballot {
             id: None,

@@ -40,8 +40,8 @@ impl CounterCopy {
         store: &(impl CounterStore + ?Sized),
         set: &CounterSet,
     ) -> Result<&Counts, Error> {
-        let set_amounts = |all: &mut Counters, amounts: &Counters| all.extend(amounts.iter());
-        self.update_with(store, set, set_amounts).await
+        self.update_with(store, set, |all, amounts| all.extend(amounts.iter()))
+            .await
     }
 
     /// Like [`Self::update`], but `set_amounts` changes the counters, page by page.

@@ -243,8 +243,9 @@ impl CounterStore for EmbeddedCounterStore {
     async fn read_counter(&self, set: &CounterSet, counter: &str) -> Result<i64, Error> {
         let sql = "SELECT coalesce(max(value), 0) FROM counter WHERE contest = ?1 AND generation = ?2 AND field = ?3";
         let key = params![set.contest, set.generation, counter];
-        let read = |db: &Connection| db.query_row(sql, key, |row| row.get(0));
-        Ok(self.database.read(read)?)
+        Ok(self
+            .database
+            .read(|db| db.query_row(sql, key, |row| row.get(0)))?)
     }
 
     async fn delete_set(&self, set: &CounterSet) -> Result<(), Error> {

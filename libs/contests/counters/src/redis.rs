@@ -252,8 +252,9 @@ impl CounterStore for RedisCounterStore {
 
         let mut numbers = EntryNumbers::default();
         for (producer, ranges) in found {
-            let invalid = |_| Error("the counters name an invalid producer".to_owned());
-            let producer = producer.parse().map_err(invalid)?;
+            let producer = producer
+                .parse()
+                .map_err(|_| Error("the counters name an invalid producer".to_owned()))?;
             for [first, last] in ranges.as_chunks().0 {
                 numbers.insert(producer, *first..=*last);
             }

@@ -5,7 +5,7 @@ use contests::{
     catch_up::Progress,
     chart::BarScale,
     definition::Method,
-    standings::{Ranking, RankingKind, RankingRow, RowValue},
+    standings::{Ranking, RankingKind, RowValue},
 };
 
 use crate::Texts;
@@ -51,15 +51,14 @@ impl Board {
             Some(1)
         };
         let Some((ranking, shown_from)) = standings.tallies.get(&tally.name).zip(shown_from) else {
-            let name = |choice: &str| Row {
-                label: Some(choice.to_owned()),
-                ..Row::default()
-            };
             return Self {
                 rows: definition
                     .list_choices(tally)
                     .into_iter()
-                    .map(name)
+                    .map(|choice| Row {
+                        label: Some(choice.to_owned()),
+                        ..Row::default()
+                    })
                     .collect(),
                 omitted: 0,
                 notes: vec![],
@@ -82,7 +81,7 @@ impl Board {
             definition.caption_columns(tally, ranking)
         };
 
-        let to_row = |row: &RankingRow| {
+        let mut rows = Vec::from_iter(shown.iter().map(|row| {
             if row.place.is_some_and(|place| place < shown_from) {
                 return Row::default();
             }
@@ -129,9 +128,15 @@ impl Board {
                 is_negative: value < 0.0 && tally.order.is_descending(),
                 color: definition.choose_row_color(tally, &row.key),
             }
-        };
+        }));
+        align_columns(&mut rows, titles.len());
+
         let notes = [
-            tally.title.clone().filter(|_| tally.then.is_empty()),
+            if tally.then.is_empty() {
+                tally.title.clone()
+            } else {
+                None
+            },
             ranking.period.as_ref().map(|period| period.label.clone()),
             (!tally.order.is_descending()).then(|| texts.lowest_wins.clone()),
             tally.first_wins_ties.then(|| texts.first_wins.clone()),
@@ -139,8 +144,6 @@ impl Board {
                 .min_ballots
                 .map(|count| texts.min_scores.replace("{count}", &count.to_string())),
         ];
-        let mut rows = Vec::from_iter(shown.iter().map(to_row));
-        align_columns(&mut rows, titles.len());
         Self {
             rows,
             omitted: ranking.total.saturating_sub(shown.len()),

@@ -78,18 +78,21 @@ pub(super) async fn delete_expired_places(
 ) -> Result<(), Error> {
     let now = Timestamp::now().as_millisecond();
     let sql = "SELECT 1 FROM claim_period WHERE contest = ?1 AND expires <= ?2";
-    let find = move |db: &Connection, contest| {
+    let find = store.scan(DELETE_OPERATION, name, move |db, contest| {
         let has_expired = db.prepare_cached(sql)?.exists([contest, now])?;
         Ok(has_expired.then_some(contest))
-    };
-    let Some(contest) = store.scan(DELETE_OPERATION, name, find).await? else {
+    });
+    let Some(contest) = find.await? else {
         return Ok(());
     };
 
     let mut after = VoterPeriod::default();
     loop {
-        let list = move |db: &Connection, _| list_expired_places(db, contest, now, after);
-        let expired = store.scan(DELETE_OPERATION, name, list).await?;
+        let expired = store
+            .scan(DELETE_OPERATION, name, move |db, _| {
+                list_expired_places(db, contest, now, after)
+            })
+            .await?;
         let Some(last) = expired.last() else { break };
         after = last.clone();
         let delete = store.write(DELETE_OPERATION, move |tx| {

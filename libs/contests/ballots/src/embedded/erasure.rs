@@ -64,9 +64,11 @@ pub(super) async fn forget_voter(
     voter: &Forgetting,
 ) -> Result<u64, Error> {
     let wanted = voter.clone();
-    let find = move |db: &Connection, contest| find_batches(db, contest, &wanted);
+    let find = store.scan(OPERATION, contest, move |db, contest| {
+        find_batches(db, contest, &wanted)
+    });
     let mut forgotten = 0;
-    for number in store.scan(OPERATION, contest, find).await? {
+    for number in find.await? {
         let voter = voter.clone();
         let rewrite = store.write(OPERATION, move |tx| rewrite_batch(tx, number, &voter));
         forgotten += rewrite.await?;

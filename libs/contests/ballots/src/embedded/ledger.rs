@@ -72,8 +72,10 @@ impl Ledger for EmbeddedBallots {
         producer: Uuid,
         number: u64,
     ) -> Result<u64, Error> {
-        let sum = move |db: &Connection, contest| sum_up_to(db, contest, producer, number);
-        Ok(self.scan("snapshot", contest, sum).await?.1)
+        let sum = self.scan("snapshot", contest, move |db, contest| {
+            sum_up_to(db, contest, producer, number)
+        });
+        Ok(sum.await?.1)
     }
 
     async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
@@ -108,11 +110,10 @@ impl Ledger for EmbeddedBallots {
 
     async fn read_seal(&self, contest: &str) -> Result<Option<Seal>, Error> {
         let sql = "SELECT (SELECT body FROM seal WHERE contest = ?1)";
-        let read = |db: &Connection| {
+        let text: Option<String> = self.database.read(|db| {
             db.prepare_cached(sql)?
                 .query_row([contest], |row| row.get(0))
-        };
-        let text: Option<String> = self.database.read(read)?;
+        })?;
         Ok(text.as_deref().map(serde_json::from_str).transpose()?)
     }
 
@@ -258,6 +259,7 @@ fn sum_up_to(
 ) -> rusqlite::Result<(u64, u64)> {
     let sql = "SELECT count(*), sum(ballots) FROM entry WHERE contest = ?1 AND producer = ?2 AND place <= ?3";
     let parameters = (contest, producer.as_bytes(), to_i64(number));
-    let read = |row: &Row<'_>| Ok((read_count(row, 0)?, read_count(row, 1)?));
-    db.prepare_cached(sql)?.query_row(parameters, read)
+    db.prepare_cached(sql)?.query_row(parameters, |row| {
+        Ok((read_count(row, 0)?, read_count(row, 1)?))
+    })
 }

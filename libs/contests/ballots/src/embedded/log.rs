@@ -97,10 +97,11 @@ impl BallotLog for EmbeddedBallots {
 
     async fn list_unfinished(&self, contest: &str) -> Result<Vec<UnfinishedBatch>, Error> {
         let sql = "SELECT body FROM log WHERE contest = ?1 AND NOT EXISTS (SELECT 1 FROM entry WHERE entry.batch = log.batch)";
-        let read = |row: &Row<'_>| Ok(UnfinishedBatch::Whole(row.get::<_, Vec<u8>>(0)?.into()));
         self.scan("batches", contest, move |db, contest| {
             db.prepare_cached(sql)?
-                .query_map([contest], read)?
+                .query_map([contest], |row| {
+                    Ok(UnfinishedBatch::Whole(row.get::<_, Vec<u8>>(0)?.into()))
+                })?
                 .collect()
         })
         .await
@@ -120,8 +121,10 @@ impl EmbeddedBallots {
     ) -> Result<LogPage, Error> {
         let reader = PageReader::new(query)?;
         let _permit = permits.acquire(PERMIT_TIMEOUT).await?;
-        let read = move |db: &Connection, contest| read_page(db, contest, reader);
-        self.scan("query", contest, read).await
+        self.scan("query", contest, move |db, contest| {
+            read_page(db, contest, reader)
+        })
+        .await
     }
 }
 

@@ -125,8 +125,11 @@ pub(super) fn encode_batch(
         BallotVerdict::Late => Some(LATE),
         _ => None,
     });
-    let find_position = |at: &usize| positions.get(*at).copied().unwrap_or(*at as i64);
-    let mut positions = Vec::from_iter(logged.iter().map(find_position));
+    let mut positions = Vec::from_iter(
+        logged
+            .iter()
+            .map(|at| positions.get(*at).copied().unwrap_or(*at as i64)),
+    );
     if positions.iter().copied().eq(0..logged.len() as i64) {
         positions.clear();
     }

@@ -104,7 +104,11 @@ impl SharedAddress {
         let is_recent = self
             .moved_at
             .is_some_and(|at| now.duration_since(at).as_hours() < 24);
-        let earlier = self.earlier_url.as_ref().filter(|_| is_recent)?;
+        if !is_recent {
+            return None;
+        }
+
+        let earlier = self.earlier_url.as_ref()?;
         Some(format!(
             "The address for phones has changed from {earlier} to {}. Screens show the new one. QR codes that were \
              printed before are outdated, but their codes still work when typed. Phones that voted by device at the \

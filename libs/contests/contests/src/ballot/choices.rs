@@ -101,13 +101,13 @@ impl ChosenValues<'_> {
 /// Splits a list at the commas outside of brackets, which belong to a choice such as `Fish (cod, haddock)`.
 pub fn split_at_commas(list: &str) -> impl Iterator<Item = &str> {
     let mut depth = 0_usize;
-    let separates = move |character| {
+    list.split(move |character| {
         match character {
             '(' => depth += 1,
             ')' => depth = depth.saturating_sub(1),
             _ => {}
         }
         character == ',' && depth == 0
-    };
-    list.split(separates).map(str::trim)
+    })
+    .map(str::trim)
 }

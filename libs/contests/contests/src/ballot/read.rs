@@ -308,13 +308,13 @@ enum BallotKey {
 
 /// Guesses the field of a name, unless the name is too long for every field and title.
 fn guess_short_name<'d>(definition: &'d Definition, name: &str) -> Option<&'d str> {
-    let may_be_meant = |field: &BallotField| {
+    let may_mean_field = definition.fields.iter().any(|field| {
         let title_bytes = field.title.as_ref().map_or(0, String::len);
         // A title of the greatest length may stand for a longer question.
         title_bytes >= MAX_TITLE_LENGTH
             || name.len() <= limit_spelling(field.name.len().max(title_bytes))
-    };
-    if definition.fields.iter().any(may_be_meant) {
+    });
+    if may_mean_field {
         definition.guess_name(name)
     } else {
         None

@@ -3,7 +3,7 @@
 use super::{Batch, BatchHeader, DecodedBallot, FieldHeader};
 use crate::{
     ballot::{BallotFault, FieldValue, find_value_fault, missing_fault, parse_voter},
-    definition::{BallotField, Definition, FieldType},
+    definition::{Definition, FieldType},
     round::strip_round,
     strike::Ruling,
 };
@@ -11,11 +11,13 @@ use crate::{
 impl Definition {
     /// Returns the field names and types for a batch's header.
     pub fn field_headers(&self) -> Vec<FieldHeader> {
-        let to_header = |f: &BallotField| FieldHeader {
-            name: f.name.clone(),
-            integer: matches!(f.field_type, FieldType::Integer { .. }),
-        };
-        self.fields.iter().map(to_header).collect()
+        self.fields
+            .iter()
+            .map(|f| FieldHeader {
+                name: f.name.clone(),
+                integer: matches!(f.field_type, FieldType::Integer { .. }),
+            })
+            .collect()
     }
 
     /// Returns true if a decoded batch has this contest, revision and fields.

@@ -63,19 +63,22 @@ impl<'b> Batch<'b> {
     }
 
     fn to_readable<'a>(&'a self, ballot: &DecodedBallot<'b>) -> ReadableBallot<'a> {
-        let to_json = |value: &FieldValue<'_>| match value {
-            FieldValue::Missing => None,
-            FieldValue::Text(text) => Some(serde_json::Value::from(text.as_ref())),
-            FieldValue::Integer(number) => Some(serde_json::Value::from(*number)),
-        };
         let pairs = self.header.fields.iter().zip(self.values(ballot));
         let fields =
-            pairs.filter_map(|(field, value)| Some((field.name.as_str(), to_json(value)?)));
+            pairs.filter_map(|(field, value)| Some((field.name.as_str(), value_to_json(value)?)));
         ReadableBallot {
             id: ballot.id.to_string(),
             caller: ballot.tenant,
             voter: ballot.voter,
             fields: fields.collect(),
         }
+    }
+}
+
+fn value_to_json(value: &FieldValue<'_>) -> Option<serde_json::Value> {
+    match value {
+        FieldValue::Missing => None,
+        FieldValue::Text(text) => Some(serde_json::Value::from(text.as_ref())),
+        FieldValue::Integer(number) => Some(serde_json::Value::from(*number)),
     }
 }

@@ -122,8 +122,9 @@ impl Coverage {
 
         let mut coverage = Self::default();
         for tally in &definition.tallies {
-            let is_cut = |other| Cut::new(other, &counts.counters).find_others().is_some();
-            let has_cut_ties = definition.list_tie_breakers(tally).any(is_cut);
+            let has_cut_ties = definition
+                .list_tie_breakers(tally)
+                .any(|other| Cut::new(other, &counts.counters).find_others().is_some());
             let gaps = coverage.assess_tally(definition, tally, &earlier, counts);
             coverage.gaps.insert(
                 tally.name.clone(),

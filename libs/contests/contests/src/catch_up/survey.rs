@@ -119,14 +119,14 @@ impl RevisionSurvey {
 
     /// Returns the entry with the result; `None` if no entry needed the survey.
     pub fn finish(self) -> Option<LedgerEntry> {
-        let to_increment = |(revision, ballots): (ContestRevision, u64)| Increment {
-            tally: SURVEYED.to_owned(),
-            key: revision.to_string(),
-            amount: i64::try_from(ballots).unwrap_or(i64::MAX),
-        };
-        Some(
-            self.last?
-                .create_note(self.ballots.into_iter().map(to_increment).collect()),
-        )
+        let increments = self
+            .ballots
+            .into_iter()
+            .map(|(revision, ballots)| Increment {
+                tally: SURVEYED.to_owned(),
+                key: revision.to_string(),
+                amount: i64::try_from(ballots).unwrap_or(i64::MAX),
+            });
+        Some(self.last?.create_note(increments.collect()))
     }
 }

@@ -27,8 +27,9 @@ pub fn find_separator(text: &str) -> Option<char> {
     let separator = digits
         .chars()
         .find(|character| !character.is_ascii_digit())?;
-    let is_decimal_mark = |character| character != separator && DECIMAL_MARKS.contains(&character);
-    let (whole, fraction) = digits.split_once(is_decimal_mark).unwrap_or((digits, ""));
+    let (whole, fraction) = digits
+        .split_once(|character| character != separator && DECIMAL_MARKS.contains(&character))
+        .unwrap_or((digits, ""));
 
     let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     let groups: Vec<&str> = whole.split(separator).collect();

@@ -99,12 +99,11 @@ impl Definition {
             .conditions
             .iter()
             .any(|condition| condition.field == field);
-        field_type
-            .values()
-            .iter()
-            .filter(|_| !has_condition)
-            .map(String::as_str)
-            .collect()
+        if has_condition {
+            return vec![];
+        }
+
+        field_type.values().iter().map(String::as_str).collect()
     }
 
     /// Returns the highest number of rows on the big screen.

@@ -291,7 +291,11 @@ fn conditions_json<'a>(
     definition: &'a Definition,
     all: &[Condition],
 ) -> Option<BTreeMap<&'a str, Value>> {
-    let describe = |Condition { field, value }: &Condition| {
+    if all.is_empty() {
+        return None;
+    }
+
+    let conditions = all.iter().map(|Condition { field, value }| {
         let field = &definition.fields[*field];
         let value = match value {
             ExpectedValue::Text(text) => text.as_str().into(),
@@ -300,8 +304,8 @@ fn conditions_json<'a>(
             }
         };
         (field.name.as_str(), value)
-    };
-    (!all.is_empty()).then(|| all.iter().map(describe).collect())
+    });
+    Some(conditions.collect())
 }
 
 fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a> {
@@ -309,6 +313,12 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
         .measure
         .field()
         .map(|field| field_name(definition, field));
+    let (sum, average, best) = match tally.measure {
+        Measure::Sum(_) => (measured, None, None),
+        Measure::Average(_) => (None, measured, None),
+        Measure::Best(_) => (None, None, measured),
+        Measure::Count => (None, None, None),
+    };
     // Times have another default.
     let has_times = tally
         .measure
@@ -318,11 +328,11 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
     let mut json = TallyJson {
         title: tally.title.as_deref(),
         by: field_names(definition, &tally.by),
-        sum: measured.filter(|_| matches!(tally.measure, Measure::Sum(_))),
+        sum,
         conditions: conditions_json(definition, &tally.conditions),
         max_keys: (tally.max_keys != DEFAULT_TALLY_KEYS).then_some(tally.max_keys),
-        average: measured.filter(|_| matches!(tally.measure, Measure::Average(_))),
-        best: measured.filter(|_| matches!(tally.measure, Measure::Best(_))),
+        average,
+        best,
         order: (has_times || !tally.order.is_descending()).then_some(tally.order),
         drop_extremes: tally.drops_extremes,
         then: definition
@@ -404,8 +414,11 @@ pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> Strin
         .map(|field| definition.fields[field].decimals)
         .collect();
     // Rows are merged when they are read, but conditions apply when a ballot is counted.
-    let is_folded = |condition: &&Condition| definition.fields[condition.field].merges_spellings();
-    let folded = tally.conditions.iter().filter(is_folded).count()
+    let folded = tally
+        .conditions
+        .iter()
+        .filter(|condition| definition.fields[condition.field].merges_spellings())
+        .count()
         * usize::from(!definition.voters.corrections);
     let counting = TallyJson {
         title: None,

@@ -90,12 +90,13 @@ impl BallotField {
             .renamed
             .iter()
             .any(|(old, new)| self.find_choice(old) != self.find_choice(new));
-        let has_other_origin = |value: &String| {
-            self.find_choice(value)
-                .is_some_and(|now| self.original_name(now) != earlier.original_name(value))
-        };
+        let changes_origin = is_per
+            && values.iter().any(|value| {
+                self.find_choice(value)
+                    .is_some_and(|now| self.original_name(now) != earlier.original_name(value))
+            });
         let has_several = self.max_choices.is_some() || earlier.max_choices.is_some();
-        !(splits || (has_several && merges) || (is_per && values.iter().any(has_other_origin)))
+        !(splits || (has_several && merges) || changes_origin)
     }
 
     /// Gives listed values the names that commands have given them in an earlier revision. Returns true if that changes

@@ -98,13 +98,13 @@ impl Definition {
 
     /// Returns true if the rows of a tally may depend on the period that a reader selects, or on another contest.
     pub fn may_have_periods(&self, tally: &Tally) -> bool {
-        let has_periods = |part: &Part| {
-            part.contest.is_some()
-                || self
-                    .find_tally(&part.tally)
-                    .is_some_and(|own| own.period.is_some())
-        };
-        tally.period.is_some() || tally.parts().iter().any(has_periods)
+        tally.period.is_some()
+            || tally.parts().iter().any(|part| {
+                part.contest.is_some()
+                    || self
+                        .find_tally(&part.tally)
+                        .is_some_and(|own| own.period.is_some())
+            })
     }
 
     /// Returns true if the values of the board are recorded over time. Those of periods and of combinations are not.
@@ -221,9 +221,8 @@ impl Definition {
             ));
         }
 
-        if let Some(field) = contest
-            .find_ranked_secret(tally)
-            .filter(|_| part.contest.is_some())
+        if part.contest.is_some()
+            && let Some(field) = contest.find_ranked_secret(tally)
         {
             return Err(format!("`{name}` would show the hidden field `{field}`"));
         }

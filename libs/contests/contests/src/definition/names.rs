@@ -43,7 +43,6 @@ pub fn find_label<'a>(
     }
 
     let normalized = normalize_name(&shorten_title(text));
-    let fold = |text| fold_accents(text).filter(|c| !c.is_whitespace() && !matches!(c, '-' | '_'));
     let folded: Vec<char> = fold_accents(&normalized).filter(|c| *c != '_').collect();
     let rules: [&dyn Fn(FieldLabel<'a>) -> bool; 3] = [
         &|(name, _)| normalize_name(name) == normalized,
@@ -52,7 +51,7 @@ pub fn find_label<'a>(
             [Some(name), title]
                 .into_iter()
                 .flatten()
-                .any(|own| fold(own).eq(folded.iter().copied()))
+                .any(|own| fold_label(own).eq(folded.iter().copied()))
         },
     ];
     for fits in rules {
@@ -62,6 +61,11 @@ pub fn find_label<'a>(
         }
     }
     None
+}
+
+/// Returns the letters of `text` without accents, spaces, hyphens and underscores.
+fn fold_label(text: &str) -> impl Iterator<Item = char> {
+    fold_accents(text).filter(|c| !c.is_whitespace() && !matches!(c, '-' | '_'))
 }
 
 impl Definition {

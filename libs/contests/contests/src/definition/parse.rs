@@ -89,14 +89,14 @@ fn escape_unprintable(json: &str) -> Cow<'_, str> {
     if !json.contains(is_unprintable) {
         return Cow::Borrowed(json);
     }
-    let escape = |c: char| {
+    let escaped = json.chars().map(|c| {
         if is_unprintable(c) {
             format!("\\u{:04x}", u32::from(c))
         } else {
             c.to_string()
         }
-    };
-    Cow::Owned(json.chars().map(escape).collect())
+    });
+    Cow::Owned(escaped.collect())
 }
 
 /// Returns the definition and its warnings, or all problems.
@@ -148,7 +148,10 @@ fn read_definition(
         kind.unwrap_or(ContestKind::Votes),
     );
     let hides = audience.is_some_and(|audience| audience.standings != super::Visibility::Live);
-    if let Some(at) = map.get("routes").filter(|_| hides && !by.is_empty()) {
+    if hides
+        && !by.is_empty()
+        && let Some(at) = map.get("routes")
+    {
         let message = "`by` would show hidden standings in the metrics of the queues; remove it, or use `standings: live`";
         reader.report_problem(at, "contradiction", message);
     }

@@ -171,14 +171,12 @@ impl<'d> ExportCheck<'d> {
                 }
             }
             ExportedRow::Skipped(REMOVED) => {
-                let is_removed = |field: &usize| {
-                    removed.contains(&definition.fields[*field].name.as_str().into())
-                };
-                if definition
-                    .tallies
-                    .iter()
-                    .any(|tally| !tally.by.iter().any(is_removed))
-                {
+                let counts_elsewhere = definition.tallies.iter().any(|tally| {
+                    !tally.by.iter().any(|field| {
+                        removed.contains(&definition.fields[*field].name.as_str().into())
+                    })
+                });
+                if counts_elsewhere {
                     self.removed += 1;
                 }
             }

@@ -180,15 +180,13 @@ fn meets_condition(
     match (&condition.value, values.get(condition.field)) {
         (ExpectedValue::Text(wanted), Some(FieldValue::Text(text))) => {
             let field = &fields[condition.field];
-            let is_wanted = |choice| {
-                wanted == choice || field.to_comparable(wanted) == field.to_comparable(choice)
-            };
-            // A tally that catches up meets the names that choices had then.
-            let was_renamed =
-                |choice| !field.renamed.is_empty() && field.find_choice(choice) == Some(wanted);
-            field
-                .split_choices(text)
-                .any(|choice| is_wanted(choice) || was_renamed(choice))
+            field.split_choices(text).any(|choice| {
+                let is_wanted =
+                    wanted == choice || field.to_comparable(wanted) == field.to_comparable(choice);
+                // A tally that catches up meets the names that choices had then.
+                is_wanted
+                    || (!field.renamed.is_empty() && field.find_choice(choice) == Some(wanted))
+            })
         }
         (ExpectedValue::Integer(wanted), Some(FieldValue::Integer(number))) => wanted == number,
         _ => false,

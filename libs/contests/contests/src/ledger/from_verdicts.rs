@@ -88,13 +88,6 @@ fn count_tallies(
         .filter(|(_, verdict)| **verdict == BallotVerdict::Counted);
     let ballots = logged.filter(|(ballot, _)| Ruling::of_tenant(ballot.tenant).is_none());
     let counted: Vec<_> = ballots.map(|(ballot, _)| batch.values(ballot)).collect();
-    let count = |tally| {
-        count_tally(
-            tally,
-            &definition.fields,
-            counted.iter().copied().enumerate(),
-        )
-    };
     let amount = BatchRuling::list(batch, verdicts).len() as i64;
     let rulings = (amount > 0).then(|| Increment {
         tally: RULING_COUNT.to_owned(),
@@ -104,7 +97,13 @@ fn count_tallies(
     definition
         .tallies
         .iter()
-        .flat_map(count)
+        .flat_map(|tally| {
+            count_tally(
+                tally,
+                &definition.fields,
+                counted.iter().copied().enumerate(),
+            )
+        })
         .chain(rulings)
         .collect()
 }

@@ -98,11 +98,11 @@ impl LedgerEntry {
     /// Returns true if the ledger, which is ordered by id, does not have the entry among the others of its time. A batch
     /// gets a new id when it returns from the dead letters, for example.
     pub fn is_stray(&self) -> bool {
-        let in_id = self
-            .batch
-            .get_timestamp()
-            .filter(|_| self.batch.get_version_num() == 7);
-        let skew = in_id.map(|time| {
+        if self.batch.get_version_num() != 7 {
+            return true;
+        }
+
+        let skew = self.batch.get_timestamp().map(|time| {
             time.to_unix()
                 .0
                 .abs_diff(self.time.as_second().unsigned_abs())

@@ -5,7 +5,7 @@
 use super::{BallotVerdict, Increment, KEY_SEPARATOR};
 use crate::{
     ballot::FieldValue,
-    batch::{Batch, DecodedBallot},
+    batch::Batch,
     definition::{Definition, FieldType, JUDGE_FIELD},
     strike::Ruling,
 };
@@ -54,8 +54,12 @@ pub(super) fn list_versions(
     let withheld: Vec<usize> = (0..definition.fields.len())
         .filter(|field| definition.is_withheld(*field))
         .collect();
-    let to_increment =
-        |(position, (ballot, verdict)): (usize, (&DecodedBallot<'_>, &BallotVerdict))| {
+    let mut increments: Vec<Increment> = batch
+        .ballots
+        .iter()
+        .zip(verdicts)
+        .enumerate()
+        .filter_map(|(position, (ballot, verdict))| {
             let amount = match verdict {
                 BallotVerdict::Counted => 1,
                 BallotVerdict::Duplicate => 0,
@@ -96,17 +100,14 @@ pub(super) fn list_versions(
                 key: parts.join(&KEY_SEPARATOR.to_string()),
                 amount,
             })
-        };
-    let mut increments: Vec<Increment> = batch
-        .ballots
-        .iter()
-        .zip(verdicts)
-        .enumerate()
-        .filter_map(to_increment)
+        })
         .collect();
 
-    let is_new_ballot = |one: &Increment| one.tally == VERSIONS && one.amount > 0;
-    if definition.voters.is_jury && increments.iter().any(is_new_ballot) {
+    if definition.voters.is_jury
+        && increments
+            .iter()
+            .any(|one| one.tally == VERSIONS && one.amount > 0)
+    {
         increments.push(Increment {
             tally: SEAT_LIMIT.to_owned(),
             key: String::new(),

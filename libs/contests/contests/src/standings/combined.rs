@@ -217,13 +217,12 @@ impl CombinedTally {
         }
 
         let placed = &self.estimates[..self.count_placed()];
-        let tells_apart = |decimals: &u8| {
-            let round = |row: &Estimate| (row.cost * decimal::scale(*decimals) as f64).round();
-            let mut pairs = placed.array_windows();
-            pairs.all(|[one, next]| self.are_close(one, next) || round(one) != round(next))
-        };
         self.decimals = (self.decimals.max(SHOWN_DECIMALS)..MAX_DECIMALS)
-            .find(tells_apart)
+            .find(|decimals| {
+                let round = |row: &Estimate| (row.cost * decimal::scale(*decimals) as f64).round();
+                let mut pairs = placed.array_windows();
+                pairs.all(|[one, next]| self.are_close(one, next) || round(one) != round(next))
+            })
             .unwrap_or(MAX_DECIMALS);
     }
 
@@ -267,8 +266,10 @@ impl CombinedTally {
                 .take(length),
         );
 
-        let name_choice = |slot: usize| Some(vec![self.choices.get(slot)?.clone()]);
-        let mut keys = Vec::from_iter(places.iter().map(|&(slot, _)| (slot, name_choice(slot))));
+        let mut keys = Vec::from_iter(places.iter().map(|&(slot, _)| {
+            let choice = self.choices.get(slot);
+            (slot, choice.map(|choice| vec![choice.clone()]))
+        }));
         for (followed, part) in self.parts.iter().zip(&source.parts) {
             followed.add_keys(part, &mut keys);
         }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{RankingRow, Standings};
-use crate::{Definition, definition::BallotField};
+use crate::Definition;
 
 #[cfg(test)]
 mod tests;
@@ -74,15 +74,15 @@ impl StandingsHistory {
     /// Drops the rows that a newer definition has removed or renamed.
     pub fn drop_edited_rows(&mut self, definition: &Definition) {
         let fields = definition.list_key_fields(&definition.tallies[definition.board]);
-        let is_edited = |(text, field): (&String, &&BallotField)| {
-            field.is_removed(text)
-                || field
-                    .find_current_name(text)
-                    .is_some_and(|name| name != text)
-        };
         for rows in [&mut self.rows, &mut self.decimal_rows] {
             rows.retain(|row| {
-                row.key.len() == fields.len() && !row.key.iter().zip(&fields).any(is_edited)
+                row.key.len() == fields.len()
+                    && !row.key.iter().zip(&fields).any(|(text, field)| {
+                        field.is_removed(text)
+                            || field
+                                .find_current_name(text)
+                                .is_some_and(|name| name != text)
+                    })
             });
         }
     }
@@ -208,24 +208,20 @@ impl HistoryRecorder {
 
     /// Returns the history of the rows that are first now. `None` without samples.
     pub fn history(&self, per_second: f64) -> Option<StandingsHistory> {
-        let row_history = |(key, (id, _)): (&Vec<String>, &(Arc<str>, i64))| {
-            let find_value = |sample: &Sample| {
-                sample
-                    .values
-                    .iter()
-                    .find(|(own, _)| own == id)
-                    .map(|(_, value)| *value)
-            };
-            RowHistory {
-                key: key.clone(),
-                values: self.samples.iter().map(find_value).collect(),
-            }
-        };
         let rows = self
             .keys
             .iter()
             .zip(&self.samples.last()?.values)
-            .map(row_history)
+            .map(|(key, (id, _))| {
+                let values = self.samples.iter().map(|sample| {
+                    let found = sample.values.iter().find(|(own, _)| own == id);
+                    found.map(|(_, value)| *value)
+                });
+                RowHistory {
+                    key: key.clone(),
+                    values: values.collect(),
+                }
+            })
             .collect();
         let (rows, decimal_rows) = if self.decimals == 0 {
             (rows, vec![])

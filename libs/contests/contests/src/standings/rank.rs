@@ -176,19 +176,24 @@ impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
     }
 
     fn read_counts(&self) -> &Counts {
-        let correct = || {
-            let corrections = Corrections::read(&self.definition, &self.counts.counters);
-            let mut totals = self.counts.totals;
-            totals.apply_corrections(&corrections);
-            Counts {
-                totals,
-                counters: corrections.recount(&self.definition),
-            }
-        };
-        let corrected = self
-            .corrected
-            .get_or_init(|| self.definition.voters.corrections.then(correct));
+        let corrected = self.corrected.get_or_init(|| {
+            self.definition
+                .voters
+                .corrections
+                .then(|| self.correct_counts())
+        });
         corrected.as_ref().unwrap_or(&self.counts)
+    }
+
+    /// Recounts the tallies from each voter's current ballots.
+    fn correct_counts(&self) -> Counts {
+        let corrections = Corrections::read(&self.definition, &self.counts.counters);
+        let mut totals = self.counts.totals;
+        totals.apply_corrections(&corrections);
+        Counts {
+            totals,
+            counters: corrections.recount(&self.definition),
+        }
     }
 
     /// Finds the worst place on the big screen that is still hidden. Rows without a place appear with the first step.

@@ -142,10 +142,9 @@ impl Ranking {
             _ => 0,
         };
         let is_time = self.is_duration && matches!(self.kind, RankingKind::Sum(_));
-        let text = |units| is_time.then(|| duration::format(units, decimals));
         self.others.map(|units| RowValue {
             decimals,
-            text: text(units),
+            text: is_time.then(|| duration::format(units, decimals)),
             ..RowValue::whole(units)
         })
     }

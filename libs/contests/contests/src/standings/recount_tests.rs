@@ -130,17 +130,18 @@ fn define(has_corrections: bool) -> Definition {
 fn select_tallies(definition: &Definition, bits: u32) -> Definition {
     let all = define(definition.voters.corrections).tallies;
     let is_chosen = |position: usize| bits >> position & 1 == 1 || all[position].name == "teams";
-    let is_needed = |position: &usize| {
-        is_chosen(*position)
-            || (0..all.len()).any(|other| {
-                is_chosen(other)
-                    && find_rule(&all[other].name)
-                        .list_needs()
-                        .any(|name| name == all[*position].name)
-            })
-    };
 
-    let kept: Vec<usize> = (0..all.len()).filter(is_needed).collect();
+    let kept: Vec<usize> = (0..all.len())
+        .filter(|position| {
+            is_chosen(*position)
+                || (0..all.len()).any(|other| {
+                    is_chosen(other)
+                        && find_rule(&all[other].name)
+                            .list_needs()
+                            .any(|name| name == all[*position].name)
+                })
+        })
+        .collect();
     let mut tallies: Vec<_> = kept.iter().map(|position| all[*position].clone()).collect();
     for other in tallies.iter_mut().flat_map(|tally| &mut tally.then) {
         *other = kept.binary_search(other).unwrap();
@@ -227,11 +228,10 @@ impl Stores {
         let verdicts = vec![BallotVerdict::Counted; ballots.len()];
         let mut entry = LedgerEntry::from_verdicts(&self.definition, &batch, &verdicts).unwrap();
         limits::limit_keys(&mut self.keys, &self.definition, &mut entry);
-        for ruling in BatchRuling::list(&batch, &verdicts)
-            .iter()
-            .filter(|_| !self.definition.voters.corrections)
-        {
-            entry.add_rulings(self.trace(ruling));
+        if !self.definition.voters.corrections {
+            for ruling in &BatchRuling::list(&batch, &verdicts) {
+                entry.add_rulings(self.trace(ruling));
+            }
         }
         self.ledger.push(entry);
     }
@@ -245,12 +245,12 @@ impl Stores {
     }
 
     fn trace(&self, ruling: &BatchRuling<'_>) -> Vec<crate::Increment> {
-        let is_target = |ballot: &Ballot<'_>| match ruling.target {
+        let targets = self.log.iter().filter(|(_, ballot)| match ruling.target {
             StrikeTarget::Voter(voter) => ballot.voter.as_deref() == Some(voter),
             StrikeTarget::Ballot(id) => ballot.id.as_deref() == Some(id),
-        };
+        });
         let mut increments = Vec::new();
-        for (position, ballot) in self.log.iter().filter(|(_, ballot)| is_target(ballot)) {
+        for (position, ballot) in targets {
             let entry = &self.ledger[*position];
             let own = self.log.iter().filter(|(own, _)| own == position);
             let in_batch = own

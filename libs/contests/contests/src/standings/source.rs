@@ -76,11 +76,10 @@ pub(super) struct PartRow {
 impl<'a> RoundSource<'a> {
     fn select_tally(self, at: usize) -> TallySource<'a> {
         let tally = &self.definition.tallies[at];
-        let fits = |timed: &&Arc<TimedCounters>| {
+        let timed = self.timed.iter().find(|timed| {
             self.definition.needs_ledger(tally)
                 && timed.period.as_ref().map(|period| period.length) == tally.period
-        };
-        let timed = self.timed.iter().find(fits);
+        });
 
         TallySource {
             definition: self.definition,
@@ -120,14 +119,12 @@ impl<'a> RoundSource<'a> {
         inputs: &RankingInputs<'a>,
         ranking: &mut Ranking,
     ) -> Result<Vec<TallySource<'a>>, String> {
-        let find_contest = |name: &str| Some(inputs.others.get(name)?.0.definition);
+        let found_parts = self.definition.find_parts(tally, |name: &str| {
+            Some(inputs.others.get(name)?.0.definition)
+        });
         let mut sources = Vec::new();
 
-        for (part, found) in tally
-            .parts()
-            .iter()
-            .zip(self.definition.find_parts(tally, find_contest))
-        {
+        for (part, found) in tally.parts().iter().zip(found_parts) {
             if inputs.is_earlier_round && part.contest.is_some() {
                 return Err(format!(
                     "the part `{}` is in another contest, so it counts only in the current round",
@@ -437,15 +434,18 @@ fn find_kind(definition: &Definition, tally: &Tally) -> RankingKind {
 
 /// Converts the values of a key to the key of a counter. `None` if they do not fit the fields.
 fn parse_key(values: &[String], fields: &[&BallotField]) -> Option<String> {
-    let parse = |(value, field): (&String, &&BallotField)| match (value.trim(), &field.field_type) {
-        ("", _) => Some(String::new()),
-        (text, FieldType::Text { .. }) => Some(field.guess_choice(text).unwrap_or(text).to_owned()),
-        (text, FieldType::Integer { .. }) => field.parse_units(text).map(|units| units.to_string()),
-    };
     let parts: Vec<String> = values
         .iter()
         .zip(fields)
-        .map(parse)
+        .map(|(value, field)| match (value.trim(), &field.field_type) {
+            ("", _) => Some(String::new()),
+            (text, FieldType::Text { .. }) => {
+                Some(field.guess_choice(text).unwrap_or(text).to_owned())
+            }
+            (text, FieldType::Integer { .. }) => {
+                field.parse_units(text).map(|units| units.to_string())
+            }
+        })
         .collect::<Option<_>>()?;
     (values.len() == fields.len()).then(|| parts.join(&KEY_SEPARATOR.to_string()))
 }

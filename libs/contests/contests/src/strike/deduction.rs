@@ -161,18 +161,17 @@ impl Counts {
 
     fn list_effects(&self) -> Vec<Effect> {
         let struck = self.list_struck();
-        let parse = |(key, amount): (&str, i64)| {
-            let (ballot, counter) = key
-                .split_once(KEY_SEPARATOR)
-                .filter(|(ballot, _)| struck.contains(ballot))?;
-            Some(Effect {
-                batch: parse_batch(ballot)?,
-                counter: counter.to_owned(),
-                amount,
-            })
-        };
         list_counters(&self.counters, EFFECTS)
-            .filter_map(parse)
+            .filter_map(|(key, amount)| {
+                let (ballot, counter) = key
+                    .split_once(KEY_SEPARATOR)
+                    .filter(|(ballot, _)| struck.contains(ballot))?;
+                Some(Effect {
+                    batch: parse_batch(ballot)?,
+                    counter: counter.to_owned(),
+                    amount,
+                })
+            })
             .collect()
     }
 
@@ -180,14 +179,13 @@ impl Counts {
     pub fn plan_search(&self) -> BestValueSearch {
         let mut effects = self.list_effects();
         effects.retain(|effect| effect.counter.starts_with(MAXIMUM_PREFIX));
-        let is_best = |effect: &&Effect| {
-            self.counters
-                .get(&effect.counter)
-                .is_some_and(|best| effect.amount >= *best)
-        };
         let counters = effects
             .iter()
-            .filter(is_best)
+            .filter(|effect| {
+                self.counters
+                    .get(&effect.counter)
+                    .is_some_and(|best| effect.amount >= *best)
+            })
             .map(|effect| (effect.counter.clone(), BTreeSet::new()));
         let mut wanted: BTreeMap<_, _> = counters.collect();
         for Effect { batch, counter, .. } in effects {

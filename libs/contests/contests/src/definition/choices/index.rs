@@ -135,13 +135,14 @@ fn outline_name(name: &str) -> String {
         return outline;
     }
 
-    let is_blank = |character: char| {
-        character.is_whitespace() || is_invisible(character) || is_combining_mark(character)
-    };
     let letters: String = fold_letters(name)
         .filter(|character| !is_blank(*character))
         .collect();
     straighten_quotes(&letters).into_owned()
+}
+
+fn is_blank(character: char) -> bool {
+    character.is_whitespace() || is_invisible(character) || is_combining_mark(character)
 }
 
 fn to_bits(number: f64) -> u64 {

@@ -152,13 +152,14 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
         typed: TypedTexts::default(),
     };
     if let Some(at) = map.get("renamed") {
-        field.renamed = match field.is_typed() {
-            true => read_renamed_texts(reader, at, &field),
-            false => read_renamed(
+        field.renamed = if field.is_typed() {
+            read_renamed_texts(reader, at, &field)
+        } else {
+            read_renamed(
                 reader,
                 at,
                 &[field.field_type.values(), &field.removed].concat(),
-            ),
+            )
         };
     }
     field.typed = TypedTexts::index(&field);
@@ -317,10 +318,11 @@ fn read_renamed_texts(
 
 /// Checks the name of a field or tally, which is used in JSON, store keys and on the command line.
 pub(super) fn check_word(reader: &mut Reader, name: &str, at: &YamlValue<'_>) {
-    let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_';
     let fits = name.len() <= 40
         && name.starts_with(|c: char| c.is_ascii_lowercase())
-        && name.bytes().all(inner);
+        && name
+            .bytes()
+            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_');
     if !fits {
         let message = "expected a name of 1 to 40 lower case letters, digits and underscores, beginning with a letter";
         reader.report_problem(at, "not_a_name", message);

@@ -200,20 +200,25 @@ fn make_lane(
     prefix: &str,
     kind: ContestKind,
 ) -> LaneDefinition {
-    let meets = |condition: &Condition| {
-        let ExpectedValue::Text(wanted) = &condition.value else {
-            return false;
-        };
-        by.iter()
-            .zip(words)
-            .any(|(field, word)| *field == condition.field && wanted == word)
-    };
-    let queue = queues
-        .iter()
-        .find(|queue| queue.conditions.iter().all(meets));
+    let queue = queues.iter().find(|queue| {
+        queue
+            .conditions
+            .iter()
+            .all(|condition| meets_condition(words, by, condition))
+    });
     LaneDefinition {
         words: words.iter().map(|w| (*w).to_owned()).collect(),
         key: [&[prefix], words].concat().join("."),
         group: queue.map_or(kind.as_str(), |q| &q.group).to_owned(),
     }
+}
+
+/// Returns whether the `words` of a lane, one per field of `by`, meet `condition`.
+fn meets_condition(words: &[&str], by: &[usize], condition: &Condition) -> bool {
+    let ExpectedValue::Text(wanted) = &condition.value else {
+        return false;
+    };
+    by.iter()
+        .zip(words)
+        .any(|(field, word)| *field == condition.field && wanted == word)
 }

@@ -184,12 +184,13 @@ fn read_tally<'n>(
             format!("expected at most {MAX_KEY_FIELDS} fields"),
         );
     }
-    if let Some(at) = map.get("by").filter(|_| {
-        by.iter()
-            .filter(|f| fields[**f].max_choices.is_some())
-            .count()
-            > 1
-    }) {
+    let list_count = by
+        .iter()
+        .filter(|f| fields[**f].max_choices.is_some())
+        .count();
+    if list_count > 1
+        && let Some(at) = map.get("by")
+    {
         reader.report_problem(
             at,
             "out_of_range",
@@ -210,9 +211,9 @@ fn read_tally<'n>(
         .get("drop_extremes")
         .and_then(|at| reader.bool(at))
         .unwrap_or_default();
-    if let Some(at) = map
-        .get("drop_extremes")
-        .filter(|_| drops_extremes && map.get("average").is_none())
+    if drops_extremes
+        && map.get("average").is_none()
+        && let Some(at) = map.get("drop_extremes")
     {
         reader.report_problem(at, "contradiction", "`drop_extremes` requires `average`");
     }

@@ -77,9 +77,9 @@ pub(super) fn read_voter_rules(
         .or(default_limit);
     let needs_voter = max_ballots.is_some() || corrections;
     let required = map.get("required").and_then(|at| reader.bool(at));
-    if let Some(at) = map
-        .get("required")
-        .filter(|_| required == Some(false) && needs_voter)
+    if required == Some(false)
+        && needs_voter
+        && let Some(at) = map.get("required")
     {
         let rule = if corrections {
             "corrections"
@@ -91,9 +91,9 @@ pub(super) fn read_voter_rules(
         );
         reader.report_problem(at, "contradiction", message);
     }
-    if let Some(at) = map
-        .get("every")
-        .filter(|_| map.get("max_ballots").is_none() && default_limit.is_none())
+    if map.get("max_ballots").is_none()
+        && default_limit.is_none()
+        && let Some(at) = map.get("every")
     {
         reader.report_problem(at, "contradiction", "`every` requires `max_ballots`");
     }
@@ -154,7 +154,7 @@ fn check_corrections(
         ),
     ];
     for (at, is_wrong, message) in conflicts {
-        if let Some(at) = at.filter(|_| is_wrong) {
+        if is_wrong && let Some(at) = at {
             reader.report_problem(at, "contradiction", message);
         }
     }
@@ -200,9 +200,9 @@ pub(super) fn read_access(reader: &mut Reader, root: &YamlMap<'_>) -> (bool, Opt
         .get("tokens")
         .and_then(|at| reader.bool(at))
         .unwrap_or_default();
-    if let Some(at) = map
-        .get("tokens")
-        .filter(|_| tokens && root.get("audience").is_some())
+    if tokens
+        && root.get("audience").is_some()
+        && let Some(at) = map.get("tokens")
     {
         reader.report_problem(
             at,

@@ -248,9 +248,8 @@ fn translate_key(key: &mut [String], fields: &[(&BallotField, &BallotField)]) ->
         });
         if let Some(known) = known.map(str::to_owned) {
             *text = known;
-        } else if let Some(units) = own
-            .parse_units(text)
-            .filter(|_| own.decimals > 0 || own.is_duration)
+        } else if (own.decimals > 0 || own.is_duration)
+            && let Some(units) = own.parse_units(text)
         {
             *text = own.format_units(units);
         }

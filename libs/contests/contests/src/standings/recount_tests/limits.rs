@@ -31,9 +31,10 @@ impl Stores {
             panic!("{addition:?} is no recount");
         };
         let tally = self.definition.find_tally(name).unwrap();
-        let find_entry = |id| self.ledger.iter().find(|entry| entry.batch == id);
         (
-            CountedRows::collect(tally, source, find_entry),
+            CountedRows::collect(tally, source, |id| {
+                self.ledger.iter().find(|entry| entry.batch == id)
+            }),
             Supplement::new(addition, &self.definition, self.find_revision(source)),
         )
     }

@@ -15,12 +15,13 @@ pub type PartRule = (&'static str, f64, &'static str);
 type RatedRow = (Vec<i64>, Vec<Option<i64>>);
 
 fn to_table(rows: &BTreeMap<Vec<String>, RatedRow>) -> Table {
-    let describe = |(key, (rate, values)): (&Vec<String>, &RatedRow)| {
-        let better = rows.values().filter(|(other, _)| other > rate).count();
-        let place = values[0].map(|_| better as u64 + 1);
-        (key.clone(), (place, values.clone()))
-    };
-    rows.iter().map(describe).collect()
+    rows.iter()
+        .map(|(key, (rate, values))| {
+            let better = rows.values().filter(|(other, _)| other > rate).count();
+            let place = values[0].map(|_| better as u64 + 1);
+            (key.clone(), (place, values.clone()))
+        })
+        .collect()
 }
 
 impl Model {
@@ -121,7 +122,7 @@ impl Model {
             }
 
             for (key, result) in results {
-                let earn = |(place, value): (u64, f64)| match *yields {
+                let earned = result.map(|(place, value): (u64, f64)| match *yields {
                     _ if has_songs && value == 0.0 => (place, 0.0),
                     "value" => (place, weight * value),
                     "share" => (place, weight * value / total),
@@ -132,10 +133,10 @@ impl Model {
                                 .get(place as usize - 1)
                                 .map_or(0.0, |points| *points as f64),
                     ),
-                };
+                });
                 cells
                     .entry(key)
-                    .or_insert_with(|| vec![None; rule.parts.len()])[column] = result.map(earn);
+                    .or_insert_with(|| vec![None; rule.parts.len()])[column] = earned;
             }
         }
 

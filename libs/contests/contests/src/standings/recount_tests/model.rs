@@ -6,7 +6,7 @@ use super::{
     SUMMER_TIME, TEAMS, TEXTS,
     methods::{POINTS, PartRule},
 };
-use crate::standings::{RankingRow, RowValue};
+use crate::standings::RankingRow;
 
 /// A tally.
 pub struct Rule {
@@ -271,17 +271,16 @@ impl Model {
     }
 
     pub fn list_counted(&self) -> impl Iterator<Item = &Logged> {
-        let is_replaced = |at: usize, own: &Logged| {
-            self.has_corrections
-                && self.log[at + 1..]
-                    .iter()
-                    .any(|later| (later.voter, later.team) == (own.voter, own.team))
-        };
         let current = self
             .log
             .iter()
             .enumerate()
-            .filter(move |(at, own)| !is_replaced(*at, own))
+            .filter(move |(at, own)| {
+                !self.has_corrections
+                    || !self.log[at + 1..]
+                        .iter()
+                        .any(|later| (later.voter, later.team) == (own.voter, own.team))
+            })
             .map(|(_, own)| own);
         current.filter(|ballot| !ballot.is_struck && !self.struck_voters.contains(&ballot.voter))
     }
@@ -366,19 +365,15 @@ impl Model {
             .chain(others)
             .map(|rule| (rule, self.group(rule, day)))
             .collect();
-        let measure_all = |key: &Vec<String>| {
-            let measure_one = |(rule, groups): &(&Rule, BTreeMap<_, Vec<_>>)| {
-                measure(rule, groups.get(key).map_or(&[], Vec::as_slice))
-            };
-            (
-                key.clone(),
-                columns.iter().map(measure_one).collect::<Vec<_>>(),
-            )
-        };
         let mut rows: BTreeMap<_, _> = columns
             .iter()
             .flat_map(|(_, groups)| groups.keys())
-            .map(measure_all)
+            .map(|key: &Vec<String>| {
+                let values = columns.iter().map(|(rule, groups)| {
+                    measure(rule, groups.get(key).map_or(&[], Vec::as_slice))
+                });
+                (key.clone(), values.collect::<Vec<_>>())
+            })
             .collect();
         rows.retain(|key, values| key != &[""] || values[0].is_some());
         // More is better, and any value is more than none.
@@ -395,59 +390,63 @@ impl Model {
                 .chain([reached.map(|position| -(position as f64))])
                 .collect::<Vec<_>>()
         };
-        let lacks_points = |key: &[String]| {
-            let points = columns[0].1.get(key);
-            rule.measure == "sum"
-                && rule.is_ascending
-                && points.is_some_and(|all| all.iter().any(|(_, points)| points.is_none()))
-        };
         let has_place = |key: &[String], values: &[Option<f64>]| {
-            key != [""] && values[0].is_some() && !lacks_points(key)
+            let points = columns[0].1.get(key);
+            let lacks_points = rule.measure == "sum"
+                && rule.is_ascending
+                && points.is_some_and(|all| all.iter().any(|(_, points)| points.is_none()));
+            key != [""] && values[0].is_some() && !lacks_points
         };
-        let describe = |(key, values): (&Vec<String>, &Vec<Option<f64>>)| {
-            let better = rows
-                .iter()
-                .filter(|(other_key, other)| {
-                    has_place(other_key, other) && rate(other_key, other) > rate(key, values)
-                })
-                .count();
-            // The small amount keeps a half from being just below it.
-            let rounded = values
-                .iter()
-                .map(|value| value.map(|value| (value * 100.000_001).round() as i64));
-            (
-                key.clone(),
+        rows.iter()
+            .map(|(key, values)| {
+                let better = rows
+                    .iter()
+                    .filter(|(other_key, other)| {
+                        has_place(other_key, other) && rate(other_key, other) > rate(key, values)
+                    })
+                    .count();
+                // The small amount keeps a half from being just below it.
+                let rounded = values
+                    .iter()
+                    .map(|value| value.map(|value| (value * 100.000_001).round() as i64));
                 (
-                    has_place(key, values).then_some(better as u64 + 1),
-                    rounded.collect(),
-                ),
-            )
-        };
-        rows.iter().map(describe).collect()
+                    key.clone(),
+                    (
+                        has_place(key, values).then_some(better as u64 + 1),
+                        rounded.collect(),
+                    ),
+                )
+            })
+            .collect()
     }
 
     /// Converts rows. Fails unless each is spelled as somebody has typed it, and occurs once.
     fn describe_rows(&self, rows: &[RankingRow]) -> Table {
-        let name_row = |part: &String| match self.rows.get(part.as_str()) {
+        let table: Table = rows
+            .iter()
+            .map(|row| {
+                let values = [&row.value].into_iter().chain(&row.columns).map(|value| {
+                    value
+                        .as_ref()
+                        .map(|value| (100.0 * value.to_float()).round() as i64)
+                });
+                (
+                    row.key.iter().map(|part| self.name_row(part)).collect(),
+                    (row.place, values.collect()),
+                )
+            })
+            .collect();
+        assert_eq!(table.len(), rows.len(), "{rows:?}");
+        table
+    }
+
+    fn name_row(&self, part: &str) -> String {
+        match self.rows.get(part) {
             Some(row) => (*row).to_owned(),
             // Counters compose accents.
             None if part == "RÍO" => self.rows["Río"].to_owned(),
-            None => part.clone(),
-        };
-        let to_hundredths = |value: &RowValue| (100.0 * value.to_float()).round() as i64;
-        let describe = |row: &RankingRow| {
-            let values = [&row.value]
-                .into_iter()
-                .chain(&row.columns)
-                .map(|value| value.as_ref().map(to_hundredths));
-            (
-                row.key.iter().map(name_row).collect(),
-                (row.place, values.collect()),
-            )
-        };
-        let table: Table = rows.iter().map(describe).collect();
-        assert_eq!(table.len(), rows.len(), "{rows:?}");
-        table
+            None => part.to_owned(),
+        }
     }
 }
 

@@ -339,12 +339,13 @@ impl ActiveContests {
         };
         // A contest does not count as removed if the folder cannot be read, or if its definition cannot be read or
         // applied.
-        let in_doubt = |name: &str| unreadable || problems.texts.contains_key(name);
-        if let Err(error) = self
+        let updated = self
             .withdrawals
-            .update_marks(&self.records, present, in_doubt)
-            .await
-        {
+            .update_marks(&self.records, present, |name| {
+                unreadable || problems.texts.contains_key(name)
+            })
+            .await;
+        if let Err(error) = updated {
             problems.outage.get_or_insert(error.to_string());
         }
 

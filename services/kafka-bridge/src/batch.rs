@@ -362,12 +362,14 @@ impl Batch {
             }
         }
 
-        let is_before_limit = |bad: &mut BadRecord| {
-            limits
-                .get(&bad.partition)
-                .is_none_or(|limit| bad.offset < *limit)
-        };
-        let mut bad_records: Vec<_> = self.bad_records.extract_if(.., is_before_limit).collect();
+        let mut bad_records: Vec<_> = self
+            .bad_records
+            .extract_if(.., |bad| {
+                limits
+                    .get(&bad.partition)
+                    .is_none_or(|limit| bad.offset < *limit)
+            })
+            .collect();
         bad_records.sort_by_key(|record| (record.partition, record.offset));
 
         BatchProgress {

@@ -26,11 +26,14 @@ impl RoundMark {
         if !stamp.starts_with(STAMP_PREFIX) {
             return Self::Chosen;
         }
-        let parse = || {
-            let (round, edition) = parse_stored_name(stamp.split_once(ROUND_PREFIX)?.1)?;
-            Some(Self::Reached(edition, round.parse().ok()?))
-        };
-        parse().unwrap_or(Self::Unknown)
+        if let Some((_, stored_name)) = stamp.split_once(ROUND_PREFIX)
+            && let Some((round, edition)) = parse_stored_name(stored_name)
+            && let Ok(round) = round.parse()
+        {
+            Self::Reached(edition, round)
+        } else {
+            Self::Unknown
+        }
     }
 }
 

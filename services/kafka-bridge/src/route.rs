@@ -28,8 +28,10 @@ impl TopicRoute {
     /// If a name is invalid, or a field has no value or two.
     pub fn parse(topic: &str, target: &str, ignored_keys: &[String]) -> Result<Self, String> {
         let (topic, target) = (topic.trim(), target.trim());
-        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-        if !(1..=MAX_TOPIC_LENGTH).contains(&topic.len()) || !topic.chars().all(is_allowed) {
+        let has_allowed_characters = topic
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+        if !(1..=MAX_TOPIC_LENGTH).contains(&topic.len()) || !has_allowed_characters {
             return Err(format!(
                 "`{topic}` is not a topic; expected letters, digits, `.`, `_` and `-`"
             ));

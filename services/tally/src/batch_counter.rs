@@ -118,10 +118,11 @@ impl BatchCounter {
             let reason = "a batch was given up while it was being counted";
             return Err(StoreError::interrupted(reason));
         }
-        let disagrees = |(own, stored): (&LedgerEntry, &StoredEntry)| {
-            own.ballots > 0 && own.is_late() != stored.entry.is_late()
-        };
-        if entries.iter().zip(&stored).any(disagrees) {
+        let disagrees = entries
+            .iter()
+            .zip(&stored)
+            .any(|(own, stored)| own.ballots > 0 && own.is_late() != stored.entry.is_late());
+        if disagrees {
             // The next attempt makes the log agree with the ledger.
             let reason = "two copies of a batch have raced with the seal of its round";
             return Err(StoreError::interrupted(reason));

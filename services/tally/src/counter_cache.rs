@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use contests::standings::{Counters, RankingIndex};
+use contests::standings::RankingIndex;
 use counters::CounterSet;
 
 use crate::{
@@ -98,15 +98,14 @@ impl CounterCache {
             index: index.clone(),
             ..CountsSum::default()
         };
-        let set_amounts = |all: &mut Counters, amounts: &Counters| {
-            run_sort(all.len(), || {
-                RankingIndex::lock(&index).set_amounts(all, amounts)
-            });
-        };
 
         let began = Instant::now();
         let ContestCounters { copy, search, .. } = counters;
-        let update = copy.update_with(&*self.stores.counters, &set, set_amounts);
+        let update = copy.update_with(&*self.stores.counters, &set, |all, amounts| {
+            run_sort(all.len(), || {
+                RankingIndex::lock(&index).set_amounts(all, amounts)
+            });
+        });
         let mut sum = update.await?.clone();
         let search = search
             .catch_up(&*self.stores.ballots, contest, &sum)

@@ -10,7 +10,7 @@ use audience::{Identity, name_voter};
 use bootstrap::{CoreContext, Periodic};
 use contest_records::PendingVoter;
 use contests::{
-    Definition, Gate,
+    Definition,
     api::ForgottenVoter,
     edition::parse_stored_name,
     forgetting::Forgetting,
@@ -165,12 +165,13 @@ impl VoterForgetter {
 
         // A command at the start of the schedule overrides that start.
         let start = definition.open.from.filter(|from| *from > now);
-        let close = |gate: &mut Gate| {
-            let mut times = std::iter::once(now).chain(start);
-            times.try_for_each(|at| gate.add_command(GateStep { open: false, at }, now))
-        };
         let records = self.definitions.records.in_edition(gate.edition);
-        records.change_gate(&definition.name, close).await?;
+        records
+            .change_gate(&definition.name, |gate| {
+                let mut times = std::iter::once(now).chain(start);
+                times.try_for_each(|at| gate.add_command(GateStep { open: false, at }, now))
+            })
+            .await?;
         Ok(())
     }
 

@@ -93,8 +93,11 @@ fn select_round(
     let name = contest.definition.name.clone();
     let current = contest.gate.round;
     let selected = contest.select_round(round.unwrap_or(current));
-    let detail = || format!("`{name}` has no such round; the current one is {current}");
-    selected.ok_or_else(|| HttpError::not_found(detail()))
+    selected.ok_or_else(|| {
+        HttpError::not_found(format!(
+            "`{name}` has no such round; the current one is {current}"
+        ))
+    })
 }
 
 /// Converts an error to status 503 and logs its cause.

@@ -17,8 +17,10 @@ const CHECK_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) async fn follow_replacements(parts: &ServiceParts, shutdown: &CancellationToken) {
     let handled = AtomicU64::new(0);
     let checks = Periodic::every("ledger_replacement", CHECK_PAUSE).first_after(CHECK_PAUSE);
-    let check = || handle_replacement(parts, &handled);
-    checks.retry_within(CHECK_PAUSE).run(shutdown, check).await;
+    checks
+        .retry_within(CHECK_PAUSE)
+        .run(shutdown, || handle_replacement(parts, &handled))
+        .await;
 }
 
 /// After a replacement, forgets what this process knew of the database, fits the counters to the ledger, and audits all

@@ -45,12 +45,15 @@ fn require_mongo(config: &Config, missing: &mut MissingSettings) {
 pub async fn connect_ballot_log(config: &Config) -> Result<Arc<dyn BallotStore>, ConnectError> {
     MissingSettings::check(|missing| require_mongo(config, missing))?;
 
-    let attempt = async || match MongoBallots::connect(config.mongo.expose()).await {
+    let backend = Backend::new("mongo", "MongoDB", &config.mongo);
+    backend.connect(async || connect_mongo(config).await).await
+}
+
+async fn connect_mongo(config: &Config) -> Result<Arc<dyn BallotStore>, AttemptError> {
+    match MongoBallots::connect(config.mongo.expose()).await {
         Ok(log) => Ok(Arc::new(log) as Arc<dyn BallotStore>),
         Err(error @ mongo::ConnectError::Url) => Err(AttemptError::Setting(error.to_string())),
         Err(mongo::ConnectError::Unreachable(reason)) => Err(AttemptError::Unavailable(reason)),
         Err(error) => Err(AttemptError::Refused(error.to_string())),
-    };
-    let backend = Backend::new("mongo", "MongoDB", &config.mongo);
-    backend.connect(attempt).await
+    }
 }

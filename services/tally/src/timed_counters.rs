@@ -149,8 +149,11 @@ impl LedgerReader<'_> {
         followed: &mut FollowedLedger,
         counts: &Counts,
     ) -> Result<(), ballots::Error> {
-        let is_own = |time| self.period.is_some_and(|period| period.contains(time));
-        let own = Vec::from_iter(counts.list_strays().filter(|(_, time)| is_own(*time)));
+        let own = Vec::from_iter(
+            counts
+                .list_strays()
+                .filter(|(_, time)| self.period.is_some_and(|period| period.contains(*time))),
+        );
 
         for (id, _) in own {
             if !followed.strays.contains(&id)

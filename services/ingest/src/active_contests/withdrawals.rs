@@ -99,56 +99,6 @@ impl Withdrawals {
             .lock()
             .retain(|name, _| in_force.contains(name));
 
-        let restore = async |name: &String| {
-            let edition = catalog.find_edition(name);
-            if records
-                .in_edition(edition)
-                .read_withdrawal(name)
-                .await?
-                .is_some()
-            {
-                records.in_edition(edition).restore_contest(name).await?;
-            }
-            self.set_mark(&edition.qualify(name), Mark::Absent);
-            self.versions
-                .lock()
-                .insert(name.clone(), catalog.find_version(name));
-            Ok::<_, Error>(())
-        };
-
-        let withdraw = async |name: &String| {
-            let edition = catalog.find_edition(name);
-            self.set_mark(&edition.qualify(name), Mark::Withdrawing);
-            records
-                .in_edition(edition)
-                .withdraw_contest(name, Timestamp::now())
-                .await?;
-
-            match catalog.by_name.get(name) {
-                Some(contest) if contest.is_orphaned => {
-                    let revision = contest.revision.map(|revision| revision.to_string());
-                    let logged = LoggedContest {
-                        id: edition.qualify(name),
-                        name,
-                        owner: Some(&contest.tenant),
-                        revision,
-                    };
-                    logged.log_state(
-                        "ingest",
-                        ContestState::Withdrawn.as_str(),
-                        "tenant deleted",
-                        None,
-                    );
-                }
-                // The organizer's request has logged it.
-                Some(_) => {}
-                None => tracing::warn!(contest = name, "contest withdrawn: {WITHDRAWAL_REASON}"),
-            }
-
-            self.set_mark(&edition.qualify(name), Mark::Withdrawn);
-            Ok::<_, Error>(())
-        };
-
         let checks_others = self.begin_check_of_others();
         let may_have_mark = |name: &&String| {
             self.find_mark(&catalog.find_edition(name).qualify(name)) != Some(Mark::Absent)
@@ -161,8 +111,11 @@ impl Withdrawals {
             .chain(resting.iter().filter(may_have_mark))
             .cloned()
             .collect();
-        stream::iter(&restored)
-            .map(restore)
+        let restorations: Vec<_> = restored
+            .iter()
+            .map(|name| self.restore_contest(records, catalog, name))
+            .collect();
+        stream::iter(restorations)
             .buffer_unordered(CONCURRENT_CALLS)
             .try_collect::<()>()
             .await?;
@@ -170,11 +123,76 @@ impl Withdrawals {
         let mut withdrawn = self.list_unmarked();
         withdrawn
             .retain(|name| !in_force.contains(name) && !resting.contains(name) && !in_doubt(name));
-        stream::iter(&withdrawn)
-            .map(withdraw)
+        let withdrawals: Vec<_> = withdrawn
+            .iter()
+            .map(|name| self.withdraw_contest(records, catalog, name))
+            .collect();
+        stream::iter(withdrawals)
             .buffer_unordered(CONCURRENT_CALLS)
             .try_collect::<()>()
             .await
+    }
+
+    /// Removes the contest's mark of withdrawal, if it has one.
+    async fn restore_contest(
+        &self,
+        records: &ContestRecords,
+        catalog: &Catalog,
+        name: &str,
+    ) -> Result<(), Error> {
+        let edition = catalog.find_edition(name);
+        if records
+            .in_edition(edition)
+            .read_withdrawal(name)
+            .await?
+            .is_some()
+        {
+            records.in_edition(edition).restore_contest(name).await?;
+        }
+        self.set_mark(&edition.qualify(name), Mark::Absent);
+        self.versions
+            .lock()
+            .insert(name.to_owned(), catalog.find_version(name));
+        Ok(())
+    }
+
+    /// Marks the contest as withdrawn, and logs why.
+    async fn withdraw_contest(
+        &self,
+        records: &ContestRecords,
+        catalog: &Catalog,
+        name: &str,
+    ) -> Result<(), Error> {
+        let edition = catalog.find_edition(name);
+        self.set_mark(&edition.qualify(name), Mark::Withdrawing);
+        records
+            .in_edition(edition)
+            .withdraw_contest(name, Timestamp::now())
+            .await?;
+
+        match catalog.by_name.get(name) {
+            Some(contest) if contest.is_orphaned => {
+                let revision = contest.revision.map(|revision| revision.to_string());
+                let logged = LoggedContest {
+                    id: edition.qualify(name),
+                    name,
+                    owner: Some(&contest.tenant),
+                    revision,
+                };
+                logged.log_state(
+                    "ingest",
+                    ContestState::Withdrawn.as_str(),
+                    "tenant deleted",
+                    None,
+                );
+            }
+            // The organizer's request has logged it.
+            Some(_) => {}
+            None => tracing::warn!(contest = name, "contest withdrawn: {WITHDRAWAL_REASON}"),
+        }
+
+        self.set_mark(&edition.qualify(name), Mark::Withdrawn);
+        Ok(())
     }
 
     fn has_changed(&self, name: &str, version: RecordsVersion) -> bool {

@@ -40,16 +40,16 @@ impl GroupCommit {
 
     /// Sends it through all queues, because some may be down. Returns true as soon as one has confirmed it.
     async fn send_signal(&self, signal: &Signal) -> bool {
-        let publish = async |index| {
-            let route = Route::Ballots {
-                key: Arc::from(ROUTING_KEY),
-                group: &VOTES,
-                index,
-            };
-            self.bus.publish(&route, encode_signal(signal)).await
-        };
-
-        let attempts = (0..self.queue_count(&VOTES)).map(|index| Box::pin(publish(index)));
+        let attempts = (0..self.queue_count(&VOTES)).map(|index| {
+            Box::pin(async move {
+                let route = Route::Ballots {
+                    key: Arc::from(ROUTING_KEY),
+                    group: &VOTES,
+                    index,
+                };
+                self.bus.publish(&route, encode_signal(signal)).await
+            })
+        });
         select_ok(attempts)
             .await
             .inspect_err(|error| tracing::debug!(%error, "signal not sent"))

@@ -12,7 +12,6 @@ use bootstrap::{
 };
 use contest_records::GateChangeError;
 use contests::{
-    Gate,
     api::{GateChange, RoundCommand},
     gate::GATE_LEASE,
 };
@@ -55,15 +54,15 @@ pub(super) async fn put_round(
     let contest = ingest.find_managed_contest(&name, &caller).await?;
     let records = ingest.0.contests.records.in_edition(contest.edition);
 
-    let start = |gate: &mut Gate| {
+    let start = records.change_gate(&name, |gate| {
         if gate.round.next() != round {
             return Err(gate.round);
         }
         gate.start_round(round, &contest.definition.open, Timestamp::now());
         Ok(())
-    };
+    });
 
-    match records.change_gate(&name, start).await {
+    match start.await {
         Ok(changed) => {
             contest.set_gate(&changed);
             let request = LoggedRequest {

@@ -27,9 +27,12 @@ impl BatchCounter {
     ) -> Result<(), StoreError> {
         let unfinished = self.stores.ballots.list_unfinished(contest).await?;
         let round = self.definitions.read_round(contest).await?;
-        let Some(round) = round.filter(|_| !unfinished.is_empty()) else {
+        let Some(round) = round else {
             return Ok(());
         };
+        if unfinished.is_empty() {
+            return Ok(());
+        }
 
         // Most of them are not lost, but in flight.
         if !auditor.audit(contest).await?.is_proven {

@@ -60,8 +60,10 @@ impl BatchCounter {
             .await?;
         let counts = self.counter_cache.read_counts(contest).await?.counts;
 
-        let is_on_voter = |one: &&BatchRuling<'_>| matches!(one.target, StrikeTarget::Voter(_));
-        let voters = rulings.iter().filter(is_on_voter).count();
+        let voters = rulings
+            .iter()
+            .filter(|one| matches!(one.target, StrikeTarget::Voter(_)))
+            .count();
         let time = VOTER_TIME.min(BATCH_TIME.div_f64(voters.max(1) as f64));
         for ruling in rulings {
             let deadline = Instant::now() + time;

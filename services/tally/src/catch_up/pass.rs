@@ -265,8 +265,9 @@ impl<'a> CatchUpPass<'a> {
             }
         }
 
-        let find_entry = |id| entries.iter().find(|one| one.batch == id);
-        let rows = CountedRows::collect(tally, source, find_entry);
+        let rows = CountedRows::collect(tally, source, |id| {
+            entries.iter().find(|one| one.batch == id)
+        });
         let addition = Addition::rows_of(tally);
         let mut increments = addition.confirm_strikes(struck);
         if rows.list_recounts().is_empty() {
@@ -360,8 +361,11 @@ fn group_ballots<'r>(
     rows: &'r [LoggedBallot],
 ) -> HashMap<Uuid, Vec<CountedBallot<'r>>> {
     let mut by_batch = HashMap::<Uuid, Vec<_>>::new();
-    let is_ballot = |row: &&LoggedBallot| Ruling::of_tenant(&row.tenant).is_none();
-    for row in rows.iter().filter(is_ballot) {
+    for row in rows {
+        if Ruling::of_tenant(&row.tenant).is_some() {
+            continue;
+        }
+
         let ballot = CountedBallot {
             tenant: &row.tenant,
             id: &row.id,

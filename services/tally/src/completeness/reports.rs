@@ -32,17 +32,19 @@ impl ReportPublisher {
     /// Sends the first report, before this process receives messages. Returns `false` if it is stopped before that.
     pub(crate) async fn publish_first_report(&self, shutdown: &CancellationToken) -> bool {
         self.processes.in_flight.set_consuming(true);
-        let publish = async || {
-            self.ballots
-                .publish_report(&self.processes.create_report())
-                .await
-        };
-        while let Some(published) = shutdown.run_until_cancelled(publish()).await {
+        loop {
+            let publish = async {
+                self.ballots
+                    .publish_report(&self.processes.create_report())
+                    .await
+            };
+            let Some(published) = shutdown.run_until_cancelled(publish).await else {
+                return false;
+            };
             let Err(error) = published else { return true };
             tracing::warn!(%error, "could not send this process's first report; trying again");
             sleep(RETRY_PAUSE).await;
         }
-        false
     }
 
     /// Sends reports until `finished`, then removes them.
@@ -133,8 +135,8 @@ impl ReportPublisher {
 
 /// Returns true if the process has subscribed again, or a contest has become busy, since the `previous` report.
 fn has_news(report: &InFlightReport, previous: &InFlightReport) -> bool {
-    let is_new = |contest: &String| {
-        report.was_busy(contest, previous.check) && !previous.was_busy(contest, previous.check)
-    };
-    report.subscriptions != previous.subscriptions || report.busy_contests.keys().any(is_new)
+    report.subscriptions != previous.subscriptions
+        || report.busy_contests.keys().any(|contest| {
+            report.was_busy(contest, previous.check) && !previous.was_busy(contest, previous.check)
+        })
 }

@@ -11,7 +11,6 @@ use bootstrap::{
 use contests::{
     Audit, Gate, NumberedGate,
     api::{LossCommand, RevealCommand},
-    catch_up::Cut,
     corrections::Corrections,
     jury::Jury,
     standings::{Reveal, StandingsFilter},
@@ -47,8 +46,11 @@ pub async fn show_jury(
     let sum = tally.counter_cache.read_counts(&contest.log_name()).await?;
     let corrections = Corrections::read(&contest.definition, &sum.counts.counters);
     let jury = Jury::review(&contest.definition, &corrections).map(Json);
-    let detail = || format!("`{name}` has no jury, because it lacks `voters.jury`");
-    jury.ok_or_else(|| HttpError::not_found(detail()))
+    jury.ok_or_else(|| {
+        HttpError::not_found(format!(
+            "`{name}` has no jury, because it lacks `voters.jury`"
+        ))
+    })
 }
 
 /// Reveal a place
@@ -259,8 +261,14 @@ async fn accept_cuts(
         return Ok(());
     }
 
-    let accept = |name: &String, cut: Cut<'_>| tallies.contains(name).then(|| cut.accept())?;
-    if tally.standings.catch_up.note_cuts(contest, accept).await? {
+    let accept = tally.standings.catch_up.note_cuts(contest, |name, cut| {
+        if tallies.contains(name) {
+            cut.accept()
+        } else {
+            None
+        }
+    });
+    if accept.await? {
         let detail = format!("rows of {}", tallies.join(", "));
         record_loss(tally, caller, contest, &detail).await;
     }

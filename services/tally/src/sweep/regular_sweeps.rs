@@ -31,8 +31,11 @@ pub async fn sweep_regularly(sweeper: &Sweeper, every: Duration, shutdown: Cance
         incarnation: None,
     });
     let checks = Periodic::every("ledger_sweep", CHECK_PAUSE).retry_within(CHECK_PAUSE);
-    let sweep_if_due = || async { sweeps.lock().await.sweep_if_due(sweeper).await };
-    checks.run(&shutdown, sweep_if_due).await;
+    checks
+        .run(&shutdown, || async {
+            sweeps.lock().await.sweep_if_due(sweeper).await
+        })
+        .await;
 }
 
 impl RegularSweeps {

@@ -106,8 +106,9 @@ impl StandingsQuery {
     ) -> Result<StandingsFilter<'a>, HttpError> {
         let name = self.tally.as_ref();
         let name = name.unwrap_or(&definition.tallies[definition.board].name);
-        let missing = || HttpError::not_found(format!("the contest has no tally `{name}`"));
-        let tally = definition.find_tally(name).ok_or_else(missing)?;
+        let tally = definition
+            .find_tally(name)
+            .ok_or_else(|| HttpError::not_found(format!("the contest has no tally `{name}`")))?;
 
         let is_one = self.tally.is_some() || !self.key.is_empty();
         let shown = if is_one {

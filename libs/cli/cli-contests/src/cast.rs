@@ -220,11 +220,13 @@ pub(crate) fn read_file(
             FileFormat::Csv,
         ));
     }
+
     if options.sheet.is_some() {
         return Err(Failure::usage(
             "--sheet needs an .xlsx file, and no --format",
         ));
     }
+
     // Before the format is checked: a missing file should be reported as missing.
     let file = TextFile::examine(path, options.encoding, participle)?;
     let format = options
@@ -329,6 +331,7 @@ fn print_summary(contest: &str, summary: &Summary, ui: &mut Ui) -> CommandResult
     let value = json!({
         "contest": contest, "accepted": accepted, "rejected": rejected, "resumed_at": resumed_at, "cast_before": cast_before,
     });
+
     if !ui.print_json_or_yaml(&value)? {
         let resumed = if *resumed_at > 0 {
             format!(" (resumed after {resumed_at})")
@@ -341,6 +344,7 @@ fn print_summary(contest: &str, summary: &Summary, ui: &mut Ui) -> CommandResult
         } else {
             String::new()
         };
+
         ui.print_line(match accepted + rejected {
             0 => format!(
                 "nothing was sent: this file was cast before (ballots accepted then: {cast_before})"
@@ -361,6 +365,7 @@ fn suggest_correction(
     let failure = Failure::reported();
     if let Some(path) = &summary.rejected_file {
         let mut command = format!("cast {} --contest {contest}", quote_path(path));
+
         if find_format(path) != Some(format)
             && let Some(format) = format.to_possible_value()
         {
@@ -372,11 +377,13 @@ fn suggest_correction(
             command += &format!(" --decimal-mark {}", mark.to_char());
         }
         command.extend(options.keep_ids.then_some(" --keep-ids"));
+
         let shown = path.display();
         return failure.hint(format_args!(
             "correct the refused rows in {shown}, then cast them with `{{marea}} {command}`"
         ));
     }
+
     if summary.accepted + summary.cast_before > 0 && summary.gave_ids {
         return failure.hint(
             "correct the refused rows in the file, then run the same command with `--rows new`: it casts only them",

@@ -24,12 +24,14 @@ pub async fn run(
         Some((first, rest)) if !first.contains('=') => (first.as_str(), rest),
         _ => (default.as_str(), options.words.as_slice()),
     };
+
     let pairs: Vec<_> = words
         .iter()
         .map(|word| parse_pair(word))
         .collect::<Result<_, _>>()
         .map_err(Failure::usage)?;
     refuse_repeated_field(&pairs)?;
+
     let known = check_answer(client, contest, read_contest(client, contest).await).await?;
     if let Some(known) = known.as_ref().filter(|known| known.kind != kind) {
         let command = if known.kind == ContestKind::Votes {
@@ -40,6 +42,7 @@ pub async fn run(
         return Err(Failure::usage(format!("`{contest}` takes {}", known.kind))
             .hint(format_args!("use `{{marea}} {command} {contest} …`")));
     }
+
     let mut ballot: Map<String, Value> = pairs
         .into_iter()
         .map(|(field, text)| (field, Value::from(text)))
@@ -56,6 +59,7 @@ pub async fn run(
             .iter()
             .map(|voter| ("voter".to_owned(), Value::from(voter.clone()))),
     );
+
     let cast = client
         .clone()
         .retry_for(RETRY_TIME)
@@ -64,6 +68,7 @@ pub async fn run(
     if let Err(error) = cast {
         return Err(explain_refusal(error, contest, known.as_ref()));
     }
+
     if ui.format == OutputFormat::Name {
         return Ok(ui.print_line(id)?);
     }
@@ -105,6 +110,7 @@ fn explain_refusal(error: Error, contest: &str, known: Option<&Contest>) -> Fail
     let Some(first) = refusal.rejected.first() else {
         return cast_failure(error);
     };
+
     let faults: Vec<String> = refusal.rejected.iter().map(Rejected::fault).collect();
     let failure = Failure::failed(faults.join("\n"));
     let proof = known.and_then(|known| {
@@ -114,11 +120,13 @@ fn explain_refusal(error: Error, contest: &str, known: Option<&Contest>) -> Fail
             .pointer("/audience/voters")?
             .as_str()
     });
+
     let tenant = known.and_then(Contest::owner).unwrap_or("TENANT");
     let by_token = format!(
         "or give --voter NAME, and set MAREA_TOKEN to the token from `{{marea}} token create --tenant {tenant} --scope \
          ballots --scope read`"
     );
+
     match (first.field.as_str(), first.code.as_str(), proof) {
         ("voter", "missing" | "unknown_voter", Some("device")) => Failure::failed(format!(
             "`{contest}` counts one vote per browser, so a command needs a token and a voter"

@@ -55,9 +55,11 @@ pub fn choose_rows(
              another ballot with `--rows all`",
         ));
     }
+
     if let Some(rows) = chosen {
         return Ok(rows);
     }
+
     let found = compare_rows(path, records, contest, journal)?;
     if found.ballots == 0 {
         // No row could count twice. The caller reports the empty file.
@@ -67,6 +69,7 @@ pub fn choose_rows(
         // Every ballot has an id of its own, and counts once however often it is sent.
         return Ok(RowSelection::All);
     }
+
     report_removed_rows(path, journal)?;
     let ballots = format_count(found.ballots, "ballot");
     let before = found.accepted_before;
@@ -182,6 +185,7 @@ fn compare_rows(
     let types = ValueTypes::of(contest);
     let mut found = Comparison::default();
     let mut earlier = journal.load_earlier_rows()?;
+
     while let Some(record) = records.next().map_err(|e| unreadable(path, &e))? {
         let Some(ballot) = record.ballot else {
             continue;
@@ -190,6 +194,7 @@ fn compare_rows(
         let Ok(ballot) = ballot.and_then(|ballot| types.convert(ballot)) else {
             continue;
         };
+
         let lacks_id = own_id(&ballot).is_none();
         found.without_id += usize::from(lacks_id);
         match journal.match_row(&mut earlier, digest_content(&ballot))? {

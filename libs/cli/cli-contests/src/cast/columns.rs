@@ -73,6 +73,7 @@ impl ExpectedColumns<'_> {
             .collect();
         let are_known = !labels.is_empty();
         labels.extend(COMMON_FIELDS.map(|name| (name.to_owned(), None)));
+
         let fields = self
             .definition()
             .map(|definition| definition.fields)
@@ -117,6 +118,7 @@ impl ExpectedColumns<'_> {
         let Some(definition) = self.definition() else {
             return vec![];
         };
+
         let is_export = columns
             .iter()
             .any(|column| matches!(column, Column::Export(_)));
@@ -128,6 +130,7 @@ impl ExpectedColumns<'_> {
         let required = fields
             .map(|field| field.name.as_str())
             .chain(needs_voter.then_some("voter"));
+
         required
             .filter(|name| {
                 !columns
@@ -165,6 +168,7 @@ impl ColumnNames {
         if name.is_empty() {
             return Column::Unnamed;
         }
+
         // `marea contest export` writes `fields.time` for a field `time`, because `time` is that of the ballot.
         if let Some(field) = name
             .strip_prefix("fields.")
@@ -172,11 +176,13 @@ impl ColumnNames {
         {
             return Column::Field(field.to_owned());
         }
+
         let labels = self
             .labels
             .iter()
             .map(|(name, title)| (name.as_str(), title.as_deref()));
         let found = find_label(labels, name).and_then(|position| self.labels.get(position));
+
         if found.is_none() && ROW_NUMBER_NAMES.contains(&name) {
             return Column::Ignored;
         }

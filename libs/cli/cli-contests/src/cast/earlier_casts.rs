@@ -261,6 +261,7 @@ impl<'a> CastRecorder<'a> {
             // The token may allow casting but not reading, and ballots are accepted while the log is down.
             Err(_) => false,
         };
+
         if is_logged && !is_other_file && chosen.is_none() {
             return Err(self.refuse(
                 "was cast before",

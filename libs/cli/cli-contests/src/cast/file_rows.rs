@@ -42,6 +42,7 @@ pub(super) fn visit_rows(
 ) -> Result<bool, Failure> {
     let types = ValueTypes::of(source.expected.contest);
     let mut records = source.open()?;
+
     while let Some(record) = records
         .next()
         .map_err(|e| unreadable(source.file.path(), &e))?
@@ -49,6 +50,7 @@ pub(super) fn visit_rows(
         let Some(ballot) = record.ballot else {
             continue;
         };
+
         match ballot.and_then(|ballot| types.convert(ballot)) {
             Ok(ballot) => visit(RowDigest {
                 id: own_id(&ballot),
@@ -66,6 +68,7 @@ pub(super) fn visit_rows(
             Err(_) => {}
         }
     }
+
     Ok(records.is_array())
 }
 

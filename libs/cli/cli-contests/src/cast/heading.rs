@@ -62,6 +62,7 @@ impl Heading {
         let Some(first) = candidates.first() else {
             return Ok(None);
         };
+
         let name = file.path().display();
         let refuse = |found| {
             missing_heading(
@@ -72,6 +73,7 @@ impl Heading {
             )
         };
         let position = find_heading(&candidates, &names, expected).ok_or_else(|| refuse(None))?;
+
         let above = &candidates[..position];
         let best = &candidates[position];
         let definition = expected.definition();
@@ -82,11 +84,13 @@ impl Heading {
         {
             return Err(refuse(Some(best.row.line)));
         }
+
         let best = candidates.swap_remove(position);
         while read_row(reader, Dialect::UNKNOWN, lines)
             .map_err(|e| unreadable(file.path(), &e))?
             .is_some_and(|row| row.line < best.row.line)
         {}
+
         if let Some((first, second)) = best.duplicate_field() {
             return Err(duplicate_column(&name.to_string(), first, second));
         }
@@ -98,6 +102,7 @@ impl Heading {
                 "call them `{field} 1`, `{field} 2` and so on, best first, or give it one column with `;` between the choices"
             )));
         }
+
         let missing = expected.list_missing_fields(&best.columns);
         let unknown = best.list_unknown(&names);
         if !unknown.is_empty() {
@@ -117,6 +122,7 @@ impl Heading {
             return Err(Failure::usage(message)
                 .hint("add what is missing, or name the right contest: --contest NAME"));
         }
+
         Ok(Some(Self {
             id_column: best.find_id_column(),
             decimal_fields: expected.list_decimal_fields(),
@@ -159,6 +165,7 @@ fn list_candidates(file: &TextFile, names: &ColumnNames) -> Result<Vec<HeadingCa
         .take(MAX_ROWS_SEARCHED)
         .collect::<Result<_, _>>()
         .map_err(failed)?;
+
     let declared = rows.first().and_then(declared_separator);
     rows.drain(..usize::from(declared.is_some()));
     let separators = match declared {
@@ -166,6 +173,7 @@ fn list_candidates(file: &TextFile, names: &ColumnNames) -> Result<Vec<HeadingCa
         None if names.are_known => SEPARATORS.chunks(1).collect(),
         None => vec![guess_separator(&rows)],
     };
+
     Ok(rows
         .into_iter()
         .map(|row| HeadingCandidate::new(row, &separators, names))
@@ -237,6 +245,7 @@ fn find_heading(
         let position = rows
             .iter()
             .position(|row| !row.is_comment() && 2 * row.known > width)?;
+
         let has_number = rows[position].names.iter().any(|name| {
             name.replace(',', ".")
                 .parse::<f64>()
@@ -244,6 +253,7 @@ fn find_heading(
         });
         return (!has_number).then_some(position);
     }
+
     let most = rows
         .iter()
         .map(|row| row.known)
@@ -282,6 +292,7 @@ impl HeadingCandidate {
             if expected.are_known {
                 find_export_columns(&names, &mut columns, expected);
             }
+
             let known = columns
                 .iter()
                 .filter(|column| match column {
@@ -292,6 +303,7 @@ impl HeadingCandidate {
                 .count();
             (dialect, names, columns, known)
         });
+
         let (dialect, names, columns, known) = readings
             .rev()
             .max_by_key(|(.., known)| *known)
@@ -326,10 +338,12 @@ impl HeadingCandidate {
         {
             return false;
         }
+
         // This version may be unable to read the contest.
         let Some(definition) = definition else {
             return true;
         };
+
         let find_cell = |name: &str| {
             let position = self
                 .columns
@@ -339,6 +353,7 @@ impl HeadingCandidate {
                 .and_then(|position| cells.get(position))
                 .map_or("", String::as_str)
         };
+
         let values = definition
             .fields
             .iter()

@@ -95,6 +95,7 @@ impl Journal {
         let path = PathBuf::from(path);
         import::convert(&path)?;
         let database = open_database(&path).map_err(|e| journal_failure(&path, &e))?;
+
         let contest = contest.to_owned();
         let installation = installation.to_owned();
         let cast = Cast::default();
@@ -106,6 +107,7 @@ impl Journal {
             cast,
             resends_rows: false,
         };
+
         journal.cast = journal
             .last_cast()
             .map_err(|e| journal_failure(&journal.path, &e))?
@@ -122,6 +124,7 @@ impl Journal {
         if last.text_digest == file.text_digest || (last.text_digest.is_empty() && same_bytes) {
             return Ok(PreviousCast::SameText);
         }
+
         let query = format!(
             "SELECT EXISTS (SELECT 1 FROM casts WHERE {TARGET_CONDITION} AND \
              (unlisted > 0 OR EXISTS (SELECT 1 FROM ballots WHERE cast_id = casts.id)))"
@@ -173,6 +176,7 @@ impl Journal {
             "INSERT INTO casts (contest, installation, digest, text_digest, only_new) VALUES (?1, ?2, ?3, ?4, ?5)",
             params![self.contest, self.installation, digest, file.text_digest, rows == RowSelection::New],
         )?;
+
         transaction.execute(
             "DELETE FROM casts WHERE (contest, installation) NOT IN
                (SELECT contest, installation FROM casts GROUP BY contest, installation ORDER BY max(id) DESC LIMIT ?1)",
@@ -182,6 +186,7 @@ impl Journal {
             "DELETE FROM ballots WHERE cast_id NOT IN (SELECT id FROM casts)",
             [],
         )?;
+
         transaction.commit()?;
         self.cast = self.last_cast()?.unwrap_or_default();
         Ok(())
@@ -209,6 +214,7 @@ impl Journal {
                  read which server has them; each counts once"
             );
         }
+
         let is_incomplete = refused && self.cast.unlisted > 0 && self.cast.rejected > 0;
         let starts_over = self.cast.ended || !is_known || is_incomplete;
         if starts_over {
@@ -217,6 +223,7 @@ impl Journal {
         if starts_over || self.cast.only_new {
             (self.cast.next, self.cast.rejected) = (0, 0);
         }
+
         self.resends_rows = self.cast.only_new && chosen == Some(RowSelection::All);
         // If rows are only sent again, the cast stays complete: after an interruption, `--rows all` sends them once
         // more instead of counting them as new ballots.
@@ -225,6 +232,7 @@ impl Journal {
         if !self.installation.is_empty() {
             self.cast.installation.clone_from(&self.installation);
         }
+
         let named = self.database.execute(
             "UPDATE casts SET installation = ?2, text_digest = ?3 WHERE id = ?1",
             params![self.cast.id, self.cast.installation, file.text_digest],
@@ -278,15 +286,18 @@ impl Journal {
     pub fn finish(mut self) -> Result<Cast, Failure> {
         self.cast.ended = true;
         self.save()?;
+
         if !self.cast.only_new && self.cast.accepted > 0 {
             self.forget_earlier_casts().map_err(|e| self.failure(&e))?;
         }
+
         let is_empty =
             self.database
                 .query_row("SELECT NOT EXISTS (SELECT 1 FROM ballots)", [], |row| {
                     row.get(0)
                 });
         let is_empty = is_empty.map_err(|e| self.failure(&e))?;
+
         let Self {
             database,
             path,
@@ -361,6 +372,7 @@ fn save(database: &Connection, cast: &Cast) -> rusqlite::Result<()> {
         unlisted,
         ..
     } = cast;
+
     let [next, accepted, rejected, unlisted] =
         [*next, *accepted, *rejected, *unlisted].map(to_signed);
     update

@@ -36,6 +36,7 @@ pub fn print_ballots(
         )?)
     })?;
     out.flush()?;
+
     match checked {
         CheckedBallots {
             valid: 0,

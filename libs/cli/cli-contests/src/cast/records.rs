@@ -228,6 +228,7 @@ impl Records {
                 let Some(row) = read_row(reader, heading.dialect, &mut self.line)? else {
                     return Ok(None);
                 };
+
                 let ballot = match parse_row(heading, &row.text) {
                     _ if heading.second_line == Some(row.line) => None,
                     Some(Ok(exported)) if ExportedRow::is_row(&exported) => {
@@ -244,6 +245,7 @@ impl Records {
                 }));
             }
         };
+
         Ok(text.map(|text| FileBallot {
             line: self.line,
             ballot: self.parse_json(&text),
@@ -313,6 +315,7 @@ fn name_cause(json: &[u8], error: &serde_json::Error) -> String {
     let rest = line
         .get(error.column().saturating_sub(1)..)
         .unwrap_or_default();
+
     let first = if error.is_syntax() {
         rest.utf8_chunks()
             .next()
@@ -320,6 +323,7 @@ fn name_cause(json: &[u8], error: &serde_json::Error) -> String {
     } else {
         None
     };
+
     let cause = match first {
         Some('`') => "remove the lines with ```, which are Markdown".to_owned(),
         Some('/' | '#') => "JSON has no comments".to_owned(),

@@ -28,6 +28,7 @@ impl RefusedRows {
                 ),
             );
         }
+
         let mut rows = tempfile::tempfile().map_err(|e| write_failure(path, &e))?;
         let first = if records.is_array() {
             b"[\n"
@@ -35,6 +36,7 @@ impl RefusedRows {
             records.heading().unwrap_or_default()
         };
         rows.write_all(first).map_err(|e| write_failure(path, &e))?;
+
         Ok(Self {
             path: path.to_owned(),
             rows,

@@ -103,6 +103,7 @@ impl RequestResult {
             Err(Error::Refused(refusal)) if refusal.body.status == 422 => (0, refusal.rejected),
             Err(error) => return Err(request_failure(error, contest)),
         };
+
         if accepted == 0 {
             return Ok(Self {
                 faults,
@@ -110,6 +111,7 @@ impl RequestResult {
                 known: sent,
             });
         }
+
         let refused: BTreeSet<usize> = faults
             .iter()
             .filter_map(|fault| usize::try_from(fault.position).ok())
@@ -125,6 +127,7 @@ impl RequestResult {
                 )));
             }
         };
+
         Ok(Self {
             faults,
             refused,

@@ -86,6 +86,7 @@ impl RowNumbers {
                 "only number its rows, and may already belong to other ballots of {contest}"
             ),
         };
+
         let column = &self.column;
         let file = file.path().display();
         let message =

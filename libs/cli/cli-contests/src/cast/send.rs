@@ -113,6 +113,7 @@ impl BallotSender {
         if self.earlier.is_some() {
             report_removed_rows(&self.file, &self.journal)?;
         }
+
         let rejected_file = self.refused.map(RefusedRows::finish).transpose()?.flatten();
         // Some rows match because this cast itself got them accepted before it was interrupted.
         let own_rows = if self.earlier.is_some() {
@@ -120,6 +121,7 @@ impl BallotSender {
         } else {
             0
         };
+
         let cast = self.journal.finish()?;
         Ok(Summary {
             accepted: cast.accepted,
@@ -178,6 +180,7 @@ impl BallotSender {
                     own_id: ballot.own_id,
                 });
             }
+
             if is_last || skipped.len() == BALLOTS_PER_REQUEST {
                 self.journal.record_sent(skipped)?;
                 let accepted: Vec<BallotOrigin> =
@@ -256,11 +259,13 @@ impl BallotSender {
         if none_accepted && (self.earlier.is_none() || self.journal.resends_rows) {
             self.report_repeat(&request).await;
         }
+
         let sent: Vec<SentBallot> = request.ballots.iter().map(|ballot| ballot.sent).collect();
         let added = self.journal.record_sent(&sent)?;
         let mut accepted = Vec::new();
         let mut refused = Vec::new();
         let mut from = 0;
+
         while from < request.ballots.len() {
             let to = request.ballots.len().min(from + self.size);
             let ballots = request.json(from, to);
@@ -274,6 +279,7 @@ impl BallotSender {
                 // If they stayed listed, the user could not correct and cast the file without choosing `--rows`.
                 self.journal.forget_ballots(&added)?;
             }
+
             let outcome = RequestResult::read(answer, to - from, &self.contest_name)?;
             for fault in &outcome.faults {
                 let ballot = usize::try_from(fault.position)
@@ -284,6 +290,7 @@ impl BallotSender {
                     fault.fault(),
                 ));
             }
+
             for (at, ballot) in request
                 .ballots
                 .iter_mut()
@@ -300,6 +307,7 @@ impl BallotSender {
                     accepted.push(ballot.sent.origin);
                 }
             }
+
             self.size = match (outcome.known < to - from, outcome.refused.is_empty()) {
                 (true, _) => BALLOTS_AFTER_REFUSALS,
                 (false, true) => (2 * self.size).clamp(BALLOTS_PER_REQUEST, MAX_REQUEST_BALLOTS),
@@ -308,6 +316,7 @@ impl BallotSender {
             // The remaining ballots are sent again with the same ids, so that accepted ones count once.
             from += outcome.known;
         }
+
         self.report_refusals(request.problems, request.refused_rows)?;
         let cast = &mut self.journal.cast;
         cast.next += request.records;
@@ -349,12 +358,14 @@ impl BallotSender {
         let Some(id) = first.get("id").and_then(Value::as_str) else {
             return;
         };
+
         let query = [("id", id), ("limit", "1")];
         let asked = tokio::time::timeout(
             REPEAT_CHECK_TIMEOUT,
             self.client.ballots(&self.contest_name, &query),
         )
         .await;
+
         // The token may allow casting but not reading.
         if let Ok(Ok(page)) = asked
             && !page.ballots.is_empty()

@@ -29,11 +29,13 @@ pub fn check_letter_case(
     {
         return Ok(());
     }
+
     let mut records = Records::open(file, format, expected)?;
     // First spelling and its line, by the name in lower case.
     let mut voters: HashMap<i64, (i64, u64)> = HashMap::new();
     let mut first_pair = None;
     let mut ballots = 0;
+
     while let Some(record) = records.next().map_err(|e| unreadable(file.path(), &e))? {
         let Some(Ok(ballot)) = &record.ballot else {
             continue;
@@ -41,6 +43,7 @@ pub fn check_letter_case(
         let Some(voter) = ballot.get("voter").and_then(Value::as_str) else {
             continue;
         };
+
         let voter = normalized(voter.trim());
         let key = digest_id(&voter.to_lowercase());
         let spelling = digest_id(&voter);
@@ -55,6 +58,7 @@ pub fn check_letter_case(
             _ => {}
         }
     }
+
     if let Some((first, second)) = first_pair {
         let unit = if records.is_array() {
             "ballots"

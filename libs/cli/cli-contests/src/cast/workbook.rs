@@ -104,12 +104,14 @@ fn choose_sheet(
         Some(name) => sheets().find(|sheet| sheet.name.to_lowercase() == name.to_lowercase()),
         None => sheets().find(|sheet| sheet.visible == SheetVisible::Visible),
     };
+
     let names = escape_controls(
         &sheets()
             .map(|sheet| format!("`{}`", sheet.name))
             .collect::<Vec<_>>()
             .join(", "),
     );
+
     let Some(found) = found else {
         let wanted = options
             .sheet
@@ -120,6 +122,7 @@ fn choose_sheet(
                 .hint(format_args!("choose one of {names} with --sheet NAME")),
         );
     };
+
     if options.sheet.is_none() && sheets().count() > 1 {
         let name = escape_controls(&found.name);
         report!(
@@ -137,12 +140,14 @@ fn convert_sheet(workbook: &mut Workbook, sheet: &str, path: &Path) -> Result<St
     let mut table = String::new();
     let mut last_row = 0;
     let mut last_column = None::<u32>;
+
     while let Some(cell) = cells.next_cell().map_err(|e| damaged_workbook(path, &e))? {
         let (row, column) = cell.get_position();
         let text = format_cell(cell.get_value());
         if text.is_empty() {
             continue;
         }
+
         if row >= MAX_ROWS
             || column >= MAX_COLUMNS
             || (row, Some(column)) <= (last_row, last_column)
@@ -152,6 +157,7 @@ fn convert_sheet(workbook: &mut Workbook, sheet: &str, path: &Path) -> Result<St
                 &XlsxError::Unexpected("a cell is out of place"),
             ));
         }
+
         let first_column = if row == last_row {
             last_column.unwrap_or(0)
         } else {
@@ -160,6 +166,7 @@ fn convert_sheet(workbook: &mut Workbook, sheet: &str, path: &Path) -> Result<St
         table.extend(iter::repeat_n('\n', (row - last_row) as usize));
         table.extend(iter::repeat_n(',', (column - first_column) as usize));
         table += &csv_line([text.as_str()]);
+
         (last_row, last_column) = (row, Some(column));
         if table.len() > MAX_TABLE_MIB << 20 {
             return Err(too_large(path));
@@ -215,6 +222,7 @@ fn format_time(time: &ExcelDateTime) -> String {
             seconds % 60
         );
     }
+
     match time.to_ymd_hms_milli() {
         (year, month, day, 0, 0, 0, _) => format!("{year:04}-{month:02}-{day:02}"),
         (year, month, day, hour, minute, second, _) => {

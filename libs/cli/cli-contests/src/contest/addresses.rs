@@ -25,6 +25,7 @@ impl PublicPages {
             contest.as_ref().and_then(|contest| contest.public_url()),
             ui,
         );
+
         let shared = contest.and_then(|contest| contest.shared_address());
         // A screen at this computer's own address keeps working in another network.
         let is_moving =
@@ -34,6 +35,7 @@ impl PublicPages {
         } else {
             base.clone()
         };
+
         Self {
             vote_url: format!("{base}{}", vote_path(name)),
             screen_url: format!("{screen_base}{}", screen_path(name)),

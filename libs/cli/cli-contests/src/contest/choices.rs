@@ -26,6 +26,7 @@ pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> Co
     let (contest, definition) =
         check_answer(client, name, client.contest_defined(name).await).await?;
     let field = find_field(client, &definition, old, options.field.as_ref()).await?;
+
     if field.is_typed() {
         refuse_file_contest(&contest, "add `renamed: {OLD: NEW}` to the field")?;
         store_change(client, name, |current| {
@@ -51,6 +52,7 @@ pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> Co
         })
         .await?;
     }
+
     let report = json!({ "contest": name, "field": field.name, "old": old, "new": new });
     let sentence = if old == new {
         format!("`{old}` has its own name in {name}")
@@ -68,6 +70,7 @@ pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -
     } = options;
     let (contest, definition) =
         check_answer(client, name, client.contest_defined(name).await).await?;
+
     let named = || {
         definition
             .fields
@@ -80,6 +83,7 @@ pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -
     if fields.is_empty() {
         fields.extend(named().filter(|field| !field.field_type.values().is_empty()));
     }
+
     let field = match fields[..] {
         [field] => field,
         [] if named().any(BallotField::is_typed) => {
@@ -94,6 +98,7 @@ pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -
             )));
         }
     };
+
     if field.is_typed() {
         refuse_file_contest(&contest, "delete the text from `removed`")?;
         store_change(client, name, |current| {
@@ -112,6 +117,7 @@ pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -
                 "`{choice}` is already a choice of {name}"
             ))));
         }
+
         store_change(client, name, |current| {
             let names: Vec<String> = list_values(current, field)
                 .chain([choice])
@@ -121,6 +127,7 @@ pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -
         })
         .await?;
     }
+
     let report = json!({ "contest": name, "field": field.name, "added": choice });
     let sentence = if field.is_typed() {
         format!("restored the text in {name}")
@@ -139,6 +146,7 @@ pub async fn remove_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui
     let (contest, definition) =
         check_answer(client, name, client.contest_defined(name).await).await?;
     let field = find_field(client, &definition, choice, options.field.as_ref()).await?;
+
     let (change, subject) = if field.is_typed() {
         (
             "add the text to a list `removed` of its field",
@@ -150,11 +158,13 @@ pub async fn remove_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui
             format!("`{choice}`"),
         )
     };
+
     refuse_file_contest(&contest, change)?;
     store_change(client, name, |current| {
         current.remove_choice(&field.name, choice)
     })
     .await?;
+
     let report = json!({ "contest": name, "field": field.name, "removed": choice });
     let text = format!(
         "removed {subject} from {name}; `{} contest add-choice` restores it with its votes",
@@ -213,6 +223,7 @@ async fn find_field<'d>(
             .iter()
             .filter(|field| named.is_none_or(|name| *name == field.name))
     };
+
     let mut found: Vec<&BallotField> = fields()
         .filter(|field| {
             field
@@ -222,6 +233,7 @@ async fn find_field<'d>(
                 .any(|value| is_same_text(value, text))
         })
         .collect();
+
     let typed: Vec<&BallotField> = fields().filter(|field| field.is_typed()).collect();
     if named.is_some() {
         found.extend(&typed);
@@ -236,6 +248,7 @@ async fn find_field<'d>(
             is_shown || field.is_removed(text) || field.find_current_name(text).is_some()
         }));
     }
+
     match found.as_slice() {
         [field] => Ok(*field),
         [] if !typed.is_empty() => Err(Failure::failed(escape_controls(&format!("`{contest}` has no row `{text}`")))

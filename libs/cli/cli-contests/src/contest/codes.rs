@@ -14,6 +14,7 @@ const CODES_PER_REQUEST: u32 = 10_000;
 pub async fn run(client: &Client, options: &CodesOptions, ui: &mut Ui) -> CommandResult {
     let contest = options.contest.as_str();
     let (codes, base_url) = read_codes(client, options, ui).await?;
+
     let shared = client
         .contest(contest)
         .await
@@ -24,6 +25,7 @@ pub async fn run(client: &Client, options: &CodesOptions, ui: &mut Ui) -> Comman
             "note: these addresses work only in this network; the codes themselves work in any"
         );
     }
+
     if matches!(ui.format, OutputFormat::Json | OutputFormat::Yaml) {
         let codes: Vec<_> = (options.from..)
             .zip(&codes)
@@ -36,6 +38,7 @@ pub async fn run(client: &Client, options: &CodesOptions, ui: &mut Ui) -> Comman
             .print_json_or_yaml(&json!({ "contest": contest, "codes": codes }))
             .map(drop)?);
     }
+
     if ui.format == OutputFormat::Name && !options.output.is_csv() {
         return Ok(ui.print_line(codes.join("\n"))?);
     }
@@ -62,6 +65,7 @@ async fn read_codes(
                 .hint("lower --count or --from"),
         );
     }
+
     let mut codes = Vec::new();
     let mut base_url = None::<String>;
     for from in (options.from..end).step_by(CODES_PER_REQUEST as usize) {
@@ -74,6 +78,7 @@ async fn read_codes(
             }
             answer => check_answer(client, contest, answer).await?,
         };
+
         base_url.get_or_insert_with(|| choose_base_url(client, page.public_url.as_deref(), ui));
         codes.extend(page.codes);
     }

@@ -19,12 +19,14 @@ pub async fn verify(client: &Client, contest: &str, ui: &mut Ui) -> CommandResul
     if !ui.print_json_or_yaml(&json!(result))? {
         print_comparison(contest, &result, ui)?;
     }
+
     if result.agrees {
         return Ok(());
     }
     if result.lost > 0 && !result.loss_accepted {
         return Err(loss::explain_loss(contest, result.lost));
     }
+
     if result.moving && !result.gaps.is_empty() {
         return Err(Failure::failed(
             "earlier ballots are still being counted for a tally that was added later",
@@ -55,10 +57,12 @@ fn explain_difference(contest: &str, result: &VerifyResult) -> Failure {
         let in_ledger = ledger.get(name).copied().unwrap_or_default();
         in_log > in_ledger || (in_log < in_ledger && !expires)
     };
+
     if log_differs("counted", *logged) || log_differs("over_limit", *logged_over_limit) {
         return Failure::failed("the log and the ledger do not agree")
             .hint("do not rebuild the counters; follow docs/runbooks/audit-does-not-settle.md");
     }
+
     if !result.gaps.is_empty() {
         return Failure::failed("a tally or a limit was added after the first ballots, and lacks them").hint(format_args!(
             "`{{marea}} contest rebuild {contest}` counts them, or marks the ranking as incomplete; the result may change"
@@ -80,6 +84,7 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
         (false, _) => ui.paint(Tone::Bad, "do not agree"),
     };
     ui.print_line(format_args!("{contest}: ledger, log and counters {word}"))?;
+
     let mut table = Table::new(&["TOTAL", "LEDGER", "COUNTERS"]);
     for (name, in_ledger) in &result.ledger {
         let in_counters = result
@@ -92,6 +97,7 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
             in_counters.into(),
         ]);
     }
+
     for CounterDifference {
         counter,
         ledger,
@@ -105,6 +111,7 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
         ]);
     }
     table.print(ui)?;
+
     let VerifyResult {
         logged,
         logged_over_limit,
@@ -113,6 +120,7 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
     ui.print_line(format_args!(
         "log: {logged} counted, {logged_over_limit} over limit"
     ))?;
+
     for (tally, ballots) in &result.gaps {
         ui.print_line(format_args!(
             "the tally {} lacks {}",

@@ -84,12 +84,14 @@ fn build_dashboard(definition: &Definition) -> Value {
             .iter()
             .take_while(|other| other.name != tally.name)
             .count();
+
         let mut panel = build_tally_panel(definition, tally);
         // Links to a panel contain its id, so it does not depend on the board. The summary has the id 1.
         panel["id"] = json!(position + 2);
         panel["gridPos"] = place_tally(index);
         panels.push(panel);
     }
+
     json!({
         "uid": build_uid(&definition.name),
         "title": format!("{} ({})", definition.title, definition.name),
@@ -321,6 +323,7 @@ fn build_panel(url: &str, root_selector: &str, columns: &[PanelColumn]) -> Value
         let name = name_column(index);
         selectors
             .push(json!({ "selector": column.selector, "text": name, "type": column.value_type }));
+
         let mut properties = vec![json!({ "id": "displayName", "value": column.heading })];
         properties.extend(
             (column.decimals != Some(0))
@@ -331,10 +334,12 @@ fn build_panel(url: &str, root_selector: &str, columns: &[PanelColumn]) -> Value
             .as_ref()
             .map(|options| json!([{ "type": "value", "options": options }]));
         properties.extend(mappings.map(|mappings| json!({ "id": "mappings", "value": mappings })));
+
         overrides.push(
             json!({ "matcher": { "id": "byName", "options": name }, "properties": properties }),
         );
     }
+
     let datasource = json!({ "type": "yesoreyeram-infinity-datasource", "uid": "marea" });
     json!({
         "datasource": datasource,

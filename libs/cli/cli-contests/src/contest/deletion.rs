@@ -37,12 +37,14 @@ pub async fn delete(client: &Client, name: &str, is_confirmed: bool, ui: &mut Ui
         "{logged} in {}, its definition, ledger, voters and standings",
         format_count(rounds, "round")
     );
+
     if !is_confirmed {
         return Err(Failure::usage(format!("this would delete {name} for good: {content}")).hint(format_args!(
             "confirm with --yes. To keep the ballots, first run `{{marea}} contest export {name} > {name}.ndjson`, with \
              --with-hidden for hidden fields"
         )));
     }
+
     report!("deleting {name}: {content}");
     let deadline = Instant::now() + ERASURE_TIMEOUT;
     while !check_answer(client, name, client.delete_contest(name, &plan).await)
@@ -58,6 +60,7 @@ pub async fn delete(client: &Client, name: &str, is_confirmed: bool, ui: &mut Ui
         report!("waiting until all stores have erased {name}");
         tokio::time::sleep(PAUSE).await;
     }
+
     let result = json!({ "deleted": name, "rounds": rounds, "logged": plan.logged });
     Ok(ui.print_result(&result, name, format_args!("deleted {name}"))?)
 }
@@ -141,6 +144,7 @@ async fn search_judge(
             vec![("round".to_owned(), round)],
             usize::MAX,
         );
+
         while let Some(rows) = pages.read_next().await? {
             for row in &rows {
                 let Some(voter) = row.get("voter").and_then(Value::as_str) else {
@@ -157,6 +161,7 @@ async fn search_judge(
             }
         }
     }
+
     if voters.len() > 1 && !voters.contains(typed) {
         let list = Vec::from_iter(voters).join(", ");
         return Err(Failure::usage(escape_controls(&format!(
@@ -187,6 +192,7 @@ fn describe_forgotten(
             "replaced the name by a random one in {entries} of the log of {contest}"
         ));
     }
+
     if *by_hidden_text > 0 {
         let ballots = format_phrase(*by_hidden_text, "ballot", "ballots");
         lines.push(format!(
@@ -199,6 +205,7 @@ fn describe_forgotten(
             "found the person in {ballots} among the dead letters"
         ));
     }
+
     if !erased_fields.is_empty() {
         lines.push(format!(
             "erased the hidden fields: {}",

@@ -30,6 +30,7 @@ pub async fn clear(client: &Client, options: &ClearOptions, ui: &mut Ui) -> Comm
         .await?
         .gate()
         .round;
+
     if !options.yes {
         let counted = client
             .standings(name, &[("top", "1")])
@@ -49,6 +50,7 @@ pub async fn clear(client: &Client, options: &ClearOptions, ui: &mut Ui) -> Comm
             }
         }
     }
+
     let change = check_answer(client, name, client.start_round(name, ended.next()).await).await?;
     let program = &ui.program;
     let mut lines = vec![
@@ -63,6 +65,7 @@ pub async fn clear(client: &Client, options: &ClearOptions, ui: &mut Ui) -> Comm
             "it is not open; to open it now: {program} contest open {name}"
         ));
     }
+
     Ok(ui.print_result(
         &json!({ "contest": name, "round": ended.next(), "state": change.state }),
         name,
@@ -75,6 +78,7 @@ pub async fn show_jury(client: &Client, name: &str, ui: &mut Ui) -> CommandResul
     if ui.print_json_or_yaml(&jury)? {
         return Ok(());
     }
+
     let mut table = Table::new(&["JUDGE", "SCORED", "MISSING", "VOTER"]);
     for judge in &jury.judges {
         let tone = if judge.missing.is_empty() && !judge.lacks_seat {
@@ -86,6 +90,7 @@ pub async fn show_jury(client: &Client, name: &str, ui: &mut Ui) -> CommandResul
         if judge.lacks_seat {
             scored += ", no seat";
         }
+
         table.row(vec![
             (&judge.name).into(),
             cell(tone, scored),
@@ -93,9 +98,11 @@ pub async fn show_jury(client: &Client, name: &str, ui: &mut Ui) -> CommandResul
             (&judge.voter).into(),
         ]);
     }
+
     if !jury.judges.is_empty() {
         table.print(ui)?;
     }
+
     for struck in &jury.struck {
         let scores = describe_scores(struck.choice.as_deref(), &struck.name);
         ui.print_line(format_args!("struck: {}", escape_controls(&scores)))?;
@@ -124,11 +131,13 @@ pub async fn close(
         .ok()
         .flatten()
         .unwrap_or_default();
+
     gaps.iter()
         .for_each(|gap| report!("warning: {}", escape_controls(gap)));
     if !gaps.is_empty() && !is_confirmed && confirm("Close anyway?") == Some(false) {
         return Err(Failure::failed(format!("{} is still open", when.contest)));
     }
+
     set_gate(client, when, false, ui).await
 }
 
@@ -141,6 +150,7 @@ pub async fn reveal(client: &Client, options: &RevealOptions, ui: &mut Ui) -> Co
         let next = standings
             .reveal
             .map_or(u64::MAX, |reveal| reveal.next.unwrap_or(1));
+
         match client
             .reveal(name, options.place.map_or(next, u64::from))
             .await
@@ -166,6 +176,7 @@ pub async fn reveal(client: &Client, options: &RevealOptions, ui: &mut Ui) -> Co
             }
         }
     };
+
     let mut sentence = describe_place(&standings, reveal.shown_from.unwrap_or(1));
     sentence.extend(
         reveal

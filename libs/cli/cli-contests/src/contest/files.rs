@@ -125,6 +125,7 @@ pub fn check(files: &[PathBuf], ui: &mut Ui) -> CommandResult {
         failure
             .hint("give a contest file or a folder of them; `{marea} contest init NAME` writes one")
     })?;
+
     let mut problems = sources.problems.clone();
     let definitions = Vec::from_iter(
         sources
@@ -139,6 +140,7 @@ pub fn check(files: &[PathBuf], ui: &mut Ui) -> CommandResult {
             .flat_map(|file| find_problems(file, &definitions)),
     );
     let problems: Vec<Problem> = problems.into_iter().map(|p| sources.locate(p)).collect();
+
     let ok = !problems.iter().any(Problem::is_error);
     let files = sources.files.len() + sources.problems.len();
     if !ui.print_json_or_yaml(&json!({ "ok": ok, "files": files, "problems": problems }))? {
@@ -163,6 +165,7 @@ fn find_problems(file: &SourceFile, all: &[Definition]) -> Vec<Problem> {
         }
         Err(problems) => return problems.into_iter().map(named).collect(),
     };
+
     let stem = Path::new(&file.name)
         .file_stem()
         .unwrap_or_default()
@@ -174,6 +177,7 @@ fn find_problems(file: &SourceFile, all: &[Definition]) -> Vec<Problem> {
         );
         Problem::error("file_name", message).at("name")
     });
+
     let in_parts =
         definition.check_other_parts(|name| all.iter().find(|other| other.name == name), false);
     misnamed
@@ -200,16 +204,19 @@ pub fn generate(options: &GenerateOptions, ui: &mut Ui) -> CommandResult {
         0
     };
     let count = usize::try_from(options.count).unwrap_or(usize::MAX);
+
     // A JSON array with an element that is not JSON would be unreadable as a whole.
     let lines = Generator::new(&definition, options.seed, hostile)
         .filter(|line| {
             options.format != FileFormat::Json || !matches!(line, GeneratedLine::Broken(_))
         })
         .take(count);
+
     let columns = csv_columns(&definition);
     if options.format == FileFormat::Csv {
         ui.print_line(document::csv::csv_line(columns.iter().copied()))?;
     }
+
     let mut out = io::BufWriter::new(ui.writer());
     for (i, line) in lines.enumerate() {
         match options.format {
@@ -223,6 +230,7 @@ pub fn generate(options: &GenerateOptions, ui: &mut Ui) -> CommandResult {
             out.write_all(b"\n")?;
         }
     }
+
     if options.format == FileFormat::Json {
         out.write_all(if count == 0 { b"[]\n" } else { b"]\n" })?;
     }
@@ -234,6 +242,7 @@ fn read_definition(name: &str) -> Result<Definition, Failure> {
     if let Some(sample) = samples::all().into_iter().find(|d| d.name == name) {
         return Ok(sample);
     }
+
     let bytes = fs::read(name).map_err(|e| {
         let samples = samples::all().map(|sample| sample.name).join(", ");
         Failure::usage(format!(
@@ -241,6 +250,7 @@ fn read_definition(name: &str) -> Result<Definition, Failure> {
         ))
         .hint("for a contest on a server, give its contest file")
     })?;
+
     let text = document::decode(&bytes).map_err(|problem| vec![problem]);
     text.and_then(|text| Definition::parse(&text))
         .map_err(|problems| {

@@ -37,6 +37,7 @@ pub async fn set_gate(
         opens_at,
         ..
     } = check_answer(client, contest, client.set_gate(contest, open, *at).await).await?;
+
     let report = GateReport {
         contest,
         open,
@@ -76,6 +77,7 @@ impl GateReport<'_> {
         let Some(at) = planned else {
             return vec![format!("{contest} is open")];
         };
+
         let opening = format!("{contest} will be open from {at}");
         let (reason, close_at) = match self.opens_at {
             _ if self.state == ContestState::Open => {
@@ -87,6 +89,7 @@ impl GateReport<'_> {
             ),
             _ => return vec![opening],
         };
+
         let close = format!("{program} contest close {contest}{close_at}");
         vec![
             opening,
@@ -102,6 +105,7 @@ impl GateReport<'_> {
             .opens_at
             .map(|at| format!(" until {at}, when its file opens it"))
             .unwrap_or_default();
+
         let mut lines = vec![match planned {
             Some(at) if self.state != ContestState::Closed => {
                 format!("{contest} will be closed from {at}{until}")
@@ -113,6 +117,7 @@ impl GateReport<'_> {
             ),
             _ => format!("{contest} is closed{until}"),
         }];
+
         lines.extend(self.opens_at.map(|at| {
             format!("to keep it closed, run `{program} contest close {contest} --at {at}`")
         }));

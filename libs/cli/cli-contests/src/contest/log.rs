@@ -101,12 +101,14 @@ fn list_filters(
             *name = name_field_filter(definition, name, value).to_owned();
         }
     }
+
     let times = [("since", options.since), ("until", options.until)];
     filters.extend(
         times
             .into_iter()
             .filter_map(|(key, at)| Some((key.to_owned(), at?.to_string()))),
     );
+
     filters.extend(
         options
             .verdict
@@ -298,6 +300,7 @@ async fn print_csv(
             .for_each(|ballot| format_texts(ballot, writer));
         let rows: Vec<_> = ballots.iter().map(flatten_ballot).collect();
         let columns: &[String] = known.get_or_insert_with(|| order_columns(&rows, &[]));
+
         let heading = std::mem::take(&mut is_first).then(|| columns.to_vec());
         for cells in heading
             .into_iter()

@@ -46,6 +46,7 @@ pub async fn create(client: &Client, options: &CreateContestOptions, ui: &mut Ui
     let definition = answers
         .to_definition(name)
         .map_err(|problems| Failure::usage(describe_problems(&problems)))?;
+
     let put_options = PutContestOptions {
         is_dry_run: options.dry_run,
         must_be_new: true,
@@ -60,6 +61,7 @@ pub async fn create(client: &Client, options: &CreateContestOptions, ui: &mut Ui
         }
         Err(error) => return Err(contest_failure(client, name, error).await),
     };
+
     let prints_file =
         options.dry_run && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide);
     // `print_stored` warns about a jury.
@@ -71,6 +73,7 @@ pub async fn create(client: &Client, options: &CreateContestOptions, ui: &mut Ui
     {
         warn_about_spectators();
     }
+
     if prints_file {
         // Only the file goes to stdout, so that it can be saved, edited and applied.
         report!("would create {name} from this file:");
@@ -86,6 +89,7 @@ pub async fn apply(client: &Client, options: &ApplyContestOptions, ui: &mut Ui) 
             options.file.display()
         )));
     }
+
     let sources = Sources::read(slice::from_ref(&options.file), false)?;
     let Some(file) = sources.files.first() else {
         let problems = sources
@@ -95,6 +99,7 @@ pub async fn apply(client: &Client, options: &ApplyContestOptions, ui: &mut Ui) 
             .collect();
         return refuse_file(problems, ui);
     };
+
     let locate = |problems: Vec<Problem>| -> Vec<Problem> {
         problems
             .into_iter()
@@ -110,6 +115,7 @@ pub async fn apply(client: &Client, options: &ApplyContestOptions, ui: &mut Ui) 
         Ok(definition) => definition,
         Err(problems) => return refuse_file(locate(problems), ui),
     };
+
     let put_options = PutContestOptions {
         is_dry_run: options.dry_run,
         must_be_new: false,
@@ -199,6 +205,7 @@ async fn print_stored(
     if definition.has_open_jury() {
         warn_about_spectators();
     }
+
     let name = definition.name.as_str();
     let mut lines = vec![match (dry_run, stored.created) {
         (true, true) => format!("would create {name}"),
@@ -206,6 +213,7 @@ async fn print_stored(
         (false, true) => format!("created {name}"),
         (false, false) => format!("updated {name}"),
     }];
+
     let has_pages = definition.audience.is_some() && !dry_run;
     let pages = if has_pages {
         Some(PublicPages::find(client, name, ui).await)
@@ -213,6 +221,7 @@ async fn print_stored(
         None
     };
     lines.extend(pages.as_ref().map(PublicPages::describe));
+
     if has_pages
         && definition
             .audience
@@ -223,6 +232,7 @@ async fn print_stored(
             ui.program
         ));
     }
+
     Ok(ui.print_result(
         &StoreReport {
             stored,
@@ -242,8 +252,10 @@ pub async fn copy(client: &Client, options: &CopyOptions, ui: &mut Ui) -> Comman
     } = options;
     let (_, original) =
         check_answer(client, contest, client.contest_defined(contest).await).await?;
+
     let copy = original.copy(name, title.as_ref().unwrap_or(&original.title));
     let copy = copy.map_err(|problems| Failure::usage(describe_problems(&problems)))?;
+
     let put_options = PutContestOptions {
         must_be_new: true,
         ..PutContestOptions::default()

@@ -35,6 +35,7 @@ pub async fn list(client: &Client, ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(&json!({ "contests": contests }))? {
         return Ok(());
     }
+
     if ui.format == OutputFormat::Name {
         return Ok(contests
             .iter()
@@ -43,6 +44,7 @@ pub async fn list(client: &Client, ui: &mut Ui) -> CommandResult {
     if contests.is_empty() {
         return Ok(ui.print_line("no contests")?);
     }
+
     let mut table = Table::new(&["NAME", "KIND", "STATE", "TITLE"]);
     for contest in &contests {
         let (tone, word) = describe_state(contest);
@@ -137,6 +139,7 @@ fn audit_rows(audit: &Audit) -> [(&'static str, String); 14] {
         Some(at_most) => format!("{at_least} to {at_most}"),
         None => format!("{at_least} or more"),
     };
+
     [
         ("accepted", audit.accepted.to_string()),
         ("received", audit.received.to_string()),

@@ -36,6 +36,7 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
         return Err(Failure::usage("CSV is one table, and cannot show changes")
             .hint("leave out --watch, or use -o json"));
     }
+
     let top = options.top().to_string();
     let top = (options.top() <= MAX_REQUESTED_ROWS && options.key.is_empty())
         .then_some(("top", top.as_str()));
@@ -43,17 +44,20 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
     let round = options.round.map(|round| round.to_string());
     let period = options.period.map(|date| date.to_string());
     let offset = options.offset.map(|offset| offset.to_string());
+
     let mut query: Vec<(&str, &str)> = top.into_iter().chain(tally).collect();
     query.extend(round.as_deref().map(|round| ("round", round)));
     query.extend(period.as_deref().map(|date| ("period", date)));
     query.extend(offset.as_deref().map(|offset| ("offset", offset)));
     query.extend(options.key.iter().map(|value| ("key", value.as_str())));
+
     if !options.watch {
         return match read_all_rows(client, options, &query).await {
             Ok(standings) => print_standings(standings, options, None, ui),
             Err(error) => Err(explain_failure(client, error, options).await),
         };
     }
+
     loop {
         watch_standings(client, options, &query, ui).await?;
         // The stream ends when the server restarts. If the server is gone, the next attempt reports it.
@@ -115,6 +119,7 @@ async fn explain_failure(
             failure
         };
     }
+
     if options.tally.is_some()
         && options.round.is_none()
         && error.status() == Some(404)
@@ -153,6 +158,7 @@ async fn watch_standings(
         Ok(lines) => lines,
         Err(error) => return Err(explain_failure(&client, error, options).await),
     };
+
     while let Ok(Some(line)) = lines.next().await {
         let Some(data) = line.strip_prefix("data:") else {
             continue;
@@ -161,6 +167,7 @@ async fn watch_standings(
         let Ok(standings) = serde_json::from_str::<Standings>(data.trim_start()) else {
             continue;
         };
+
         let size = ui.clear_screen()?;
         print_standings(standings, options, size, ui)?;
     }
@@ -275,6 +282,7 @@ fn list_remarks(ranking: &Ranking) -> Vec<(Tone, String)> {
             "the first to reach a value wins a tie".to_owned(),
         ));
     }
+
     if let RankingKind::Runoff { exhausted } = &ranking.kind
         && exhausted.iter().any(|ballots| *ballots > 0)
     {
@@ -284,12 +292,14 @@ fn list_remarks(ranking: &Ranking) -> Vec<(Tone, String)> {
             format!("ballots with no choice left, by round: {by_round}"),
         ));
     }
+
     if let Some(scores) = ranking.min_ballots {
         remarks.push((
             Tone::Dim,
             format!("a place needs {}", format_count(scores, "score")),
         ));
     }
+
     remarks.extend(
         ranking
             .list_warnings()
@@ -312,6 +322,7 @@ fn format_heading(
     } else {
         (state_tone(standings.state), standings.state.as_str())
     };
+
     let aside: Vec<String> = [
         (totals.duplicate, "duplicate"),
         (totals.over_limit, "over limit"),
@@ -331,6 +342,7 @@ fn format_heading(
     .filter(|(count, _)| *count > 0)
     .map(|(count, what)| format!(", {count} {what}"))
     .collect();
+
     let name = escape_controls(&standings.contest);
     let title = escape_controls(&standings.title);
     let names_round = asks_for_round || !standings.round.is_first();
@@ -339,6 +351,7 @@ fn format_heading(
     } else {
         name
     };
+
     let kind = standings.kind.as_str();
     let ballots = choose_form(totals.counted, kind.trim_end_matches('s'), kind);
     let fill_in = |state: &str| {
@@ -365,12 +378,14 @@ pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
     titles.extend(ranking.kind.has_score_counts().then(|| "SCORES".to_owned()));
     titles.extend(columns.iter().map(|column| column.to_uppercase()));
     titles.push(String::new());
+
     let mut table = Table::new(&titles.iter().map(String::as_str).collect::<Vec<_>>());
     let scale = BarScale::fit(&ranking.rows, ranking.order);
     for (position, row) in ranking.rows.iter().enumerate() {
         let mut cells = vec![row.format_place().into()];
         cells.extend(row.key.iter().map(Into::into));
         cells.push(row.format_value().into());
+
         if ranking.kind.has_score_counts() {
             cells.push(
                 row.value
@@ -380,6 +395,7 @@ pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
                     .into(),
             );
         }
+
         let later = (0..columns.len()).map(|column| row.find_column(column));
         cells.extend(later.map(|value| value.map(RowValue::format).unwrap_or_default().into()));
         cells.push(match ranking.found {
@@ -398,6 +414,7 @@ pub(super) fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
                 scale.locate_bar(row).map(draw_bar).unwrap_or_default(),
             ),
         });
+
         table.row(cells);
     }
     table
@@ -420,6 +437,7 @@ pub(super) fn describe_values(ranking: &Ranking) -> String {
         }
         RankingKind::Best(field) => format!("best of {field}"),
     };
+
     if ranking.order.is_descending() {
         values
     } else {

@@ -23,6 +23,7 @@ pub async fn run(client: &Client, options: &StrikeOptions, ui: &mut Ui) -> Comma
     let (contest, definition) =
         check_answer(client, name, client.contest_defined(name).await).await?;
     let gate = contest.gate();
+
     let command = StrikeCommand {
         voter: options.voter.clone(),
         ballot: options.ballot.clone(),
@@ -30,6 +31,7 @@ pub async fn run(client: &Client, options: &StrikeOptions, ui: &mut Ui) -> Comma
         undo: options.undo,
         round: Some(gate.round),
     };
+
     let must_ask = !options.yes && has_shown_result(&definition, &gate, contest.state);
     let strike = Strike {
         client,
@@ -37,6 +39,7 @@ pub async fn run(client: &Client, options: &StrikeOptions, ui: &mut Ui) -> Comma
         is_confirmed: options.yes,
         must_ask,
     };
+
     if command.concerns_judge(&definition) {
         strike.apply_to_judge(command, ui).await
     } else {
@@ -71,6 +74,7 @@ impl Strike<'_> {
             client, definition, ..
         } = *self;
         let contest = definition.name.as_str();
+
         if let Err(fault) = command.to_entry(definition) {
             let failure = Failure::usage(format!("{}: {}", fault.field, fault.message));
             return Err(if fault.field == "voter" {
@@ -79,6 +83,7 @@ impl Strike<'_> {
                 failure
             });
         }
+
         let before = check_answer(
             client,
             contest,
@@ -94,6 +99,7 @@ impl Strike<'_> {
                 _ => failure,
             });
         }
+
         let subject = escape_controls(&command.describe_subject(definition));
         let name = command
             .ballot
@@ -108,6 +114,7 @@ impl Strike<'_> {
                 format_args!("already struck: {subject}"),
             )?);
         }
+
         if command.ballot.is_some() && wanted > 1 && !command.undo && !self.is_confirmed {
             let message = format!("{wanted} ballots of different senders have this id");
             if confirm(&format!("{message}. Strike all of them?")) != Some(true) {
@@ -115,12 +122,14 @@ impl Strike<'_> {
             }
         }
         self.confirm_change(command, &subject)?;
+
         let after = check_answer(
             client,
             contest,
             client.strike_ballots(contest, command, before).await,
         )
         .await?;
+
         let done = after.struck.abs_diff(before.struck);
         let left = after.count_changes(command);
         let verb = if command.undo { "restored" } else { "struck" };
@@ -133,6 +142,7 @@ impl Strike<'_> {
                 "run this again in a moment; a round can have {MAX_STRUCK_BALLOTS} struck ballots"
             )));
         }
+
         let what = match &command.voter {
             Some(voter) => format!(
                 "{} of {}",
@@ -157,6 +167,7 @@ impl Strike<'_> {
         } = *self;
         let contest = definition.name.as_str();
         let jury = check_answer(client, contest, client.jury(contest).await).await?;
+
         let judge = typed.voter.as_deref().unwrap_or_default().trim();
         let (name, voter) = find_judge(&jury, contest, judge)?.ok_or_else(|| {
             Failure::failed(escape_controls(&format!(
@@ -166,6 +177,7 @@ impl Strike<'_> {
                 "list them with `{{marea}} contest jury {contest}`"
             ))
         })?;
+
         let choice = typed
             .choice
             .as_deref()
@@ -177,6 +189,7 @@ impl Strike<'_> {
             choice,
             ..typed
         };
+
         if let Some(choice) = &command.choice {
             let Some(judge) = jury.judges.iter().find(|judge| judge.voter == voter) else {
                 let message = escape_controls(&format!("all scores of {name} are struck"));
@@ -189,9 +202,11 @@ impl Strike<'_> {
                 ))));
             }
         }
+
         if !jury.reflects(&command) {
             self.confirm_change(&command, &scores)?;
         }
+
         let sentence = match (jury.reflects(&command), command.undo) {
             (true, true) => return Err(Failure::failed(format!("nobody has struck {scores}"))),
             (true, false) => format!("already struck: {scores}"),
@@ -248,10 +263,12 @@ pub(super) fn find_judge<'j>(
                 .map(|struck| (struck.name.as_str(), struck.voter.as_str())),
         )
         .collect();
+
     // Anybody can type any name, also another judge's voter.
     if let Some(exact) = all.iter().find(|(_, voter)| *voter == typed) {
         return Ok(Some(*exact));
     }
+
     let meant = all.iter().filter(|(name, voter)| {
         let typed_name = name
             .rsplit_once(" (code ")
@@ -261,6 +278,7 @@ pub(super) fn find_judge<'j>(
                 .iter()
                 .any(|name| fold_case(name) == fold_case(typed))
     });
+
     match meant.collect::<Vec<_>>()[..] {
         [only] => Ok(Some(*only)),
         [] => Ok(None),

@@ -23,6 +23,7 @@ pub fn missing_heading(
         "{place}: expected the names of the fields, found `{}`",
         escape_controls(&line)
     ));
+
     match found {
         Some(line) => failure.hint(format_args!(
             "the header row is in line {line}, and a line above it could be a ballot: move it below the header row, or delete it"
@@ -76,16 +77,19 @@ pub fn unknown_columns(
         .map(|name| format!("`{name}`"))
         .collect::<Vec<_>>()
         .join(", ");
+
     let options: Vec<String> = unknown
         .iter()
         .map(|name| format!("--ignore-column {}", quote_text(name)))
         .collect();
     let options = options.join(" ");
     let needed = missing.join(" and ");
+
     let columns = choose_form(unknown.len(), "column", "columns");
     let verdict = choose_form(unknown.len(), "is no field", "are no fields");
     let message =
         format!("the header row of {file} has the {columns} {names}, which {verdict} of {contest}");
+
     let advice = match (unknown, missing) {
         ([_], []) => format!("Rename the column, or leave it out: {options}"),
         (_, []) => format!("Rename the columns, or leave them out: {options}"),

@@ -45,6 +45,7 @@ pub fn open_database(path: &Path) -> rusqlite::Result<Connection> {
     database.pragma_update(None, "cache_size", -CACHE_KIB)?;
     // Temporary tables may have millions of rows, so they are written to disk.
     database.pragma_update(None, "temp_store", "FILE")?;
+
     let transaction = database.transaction_with_behavior(TransactionBehavior::Immediate)?;
     let format: i64 = transaction.pragma_query_value(None, "user_version", |row| row.get(0))?;
     if format == 0 {
@@ -53,6 +54,7 @@ pub fn open_database(path: &Path) -> rusqlite::Result<Connection> {
     } else if format != FORMAT_VERSION {
         return Err(rusqlite::Error::IntegralValueOutOfRange(0, format));
     }
+
     transaction.commit()?;
     Ok(database)
 }

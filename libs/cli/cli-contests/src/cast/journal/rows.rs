@@ -62,6 +62,7 @@ impl Journal {
             let mut insert = transaction.prepare_cached(
                 "INSERT OR IGNORE INTO ballots (cast_id, line, content, own_id, accepted) VALUES (?1, ?2, ?3, ?4, 0)",
             )?;
+
             let mut added = Vec::new();
             for SentBallot {
                 origin,
@@ -79,6 +80,7 @@ impl Journal {
                     added.push(*origin);
                 }
             }
+
             drop(insert);
             transaction.commit()?;
             Ok(added)
@@ -137,6 +139,7 @@ impl Journal {
     ) -> rusqlite::Result<()> {
         let transaction = self.database.unchecked_transaction()?;
         delete_refused(&transaction, refused)?;
+
         let mut accept = transaction.prepare_cached(
                 "UPDATE ballots SET accepted = 1 WHERE cast_id = ?1 AND line BETWEEN ?2 AND ?3 AND accepted = 0",
             )?;
@@ -159,6 +162,7 @@ impl Journal {
                 }
             }
         }
+
         drop(accept);
         save(&transaction, &self.cast)?;
         transaction.commit()
@@ -213,17 +217,20 @@ impl Journal {
                 "DROP TABLE IF EXISTS temp.accepted; CREATE TEMP TABLE accepted (content INTEGER NOT NULL, \
                  cast_id INTEGER NOT NULL, line INTEGER NOT NULL, PRIMARY KEY (content, cast_id, line)) WITHOUT ROWID;",
             )?;
+
         let list = format!(
             "INSERT INTO temp.accepted SELECT content, cast_id, line FROM ballots \
                  WHERE accepted = 1 AND {of_target} ORDER BY content, cast_id, line"
         );
         self.database.execute(&list, target)?;
+
         let query = format!(
             "SELECT cast_id, line, content FROM ballots WHERE accepted = 0 AND {of_target} \
                  ORDER BY cast_id DESC, line DESC"
         );
         let mut statement = self.database.prepare(&query)?;
         let mut rows = statement.query(target)?;
+
         let mut unanswered: HashMap<i64, Vec<_>> = HashMap::new();
         while let Some(row) = rows.next()? {
             unanswered

@@ -197,6 +197,7 @@ impl FileSurvey {
             let totals: Vec<usize> = (0..rows)
                 .filter(|row| is_total(column.read_cell(*row)))
                 .collect();
+
             if let [row] = totals[..]
                 && (row == 0 || row + 1 == rows)
                 && self

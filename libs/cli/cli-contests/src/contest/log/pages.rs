@@ -103,6 +103,7 @@ impl<'a> Pages<'a> {
             query.push(("limit", &limit));
         }
         query.extend(self.cursor.as_deref().map(|cursor| ("cursor", cursor)));
+
         let answer = self
             .client
             .clone()
@@ -110,6 +111,7 @@ impl<'a> Pages<'a> {
             .ballots(self.contest, &query)
             .await;
         let mut page = check_answer(self.client, self.contest, answer).await?;
+
         page.ballots.truncate(self.left);
         self.has_ended = page.next.is_none();
         self.cursor = page.next;

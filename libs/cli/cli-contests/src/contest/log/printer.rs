@@ -39,6 +39,7 @@ impl Printer {
         if ballots.is_empty() {
             return Ok(());
         }
+
         let is_first = self.printed == 0;
         self.printed += ballots.len();
         match ui.format {
@@ -102,6 +103,7 @@ impl Printer {
             }
             (found, vec![])
         });
+
         let titles: Vec<String> = columns.iter().map(|column| column.to_uppercase()).collect();
         let titles: Vec<&str> = titles.iter().map(String::as_str).collect();
         let mut table = if is_heading {
@@ -109,6 +111,7 @@ impl Printer {
         } else {
             Table::continued()
         };
+
         for row in &rows {
             table.row(
                 order_cells(row, columns)

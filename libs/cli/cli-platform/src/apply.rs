@@ -44,12 +44,14 @@ pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> Com
     let name = options
         .name
         .or_else(|| input.find_default_name().map(accept_default_name));
+
     let namespace = options.chart.namespace.clone();
     let revision_options = RevisionOptions {
         delete_after: options.delete_after,
         namespace,
         ..options.revision_options.into()
     };
+
     let mut paths = input.list_paths();
     paths.retain(|path| pulled.as_ref().is_none_or(|chart| chart.path != *path));
     let reading = Box::pin(input.read_for_task(
@@ -66,6 +68,7 @@ pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> Com
     };
     let (sources, commit) = tokio::join!(reading, finding);
     let mut sources = sources?;
+
     let provenance = Provenance {
         message: options.message.unwrap_or_default(),
         chart: pulled
@@ -74,6 +77,7 @@ pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> Com
             .unwrap_or_default(),
         ..commit
     };
+
     check::require_text(&sources, ui)?;
     let rendered = if options.no_check {
         None
@@ -81,6 +85,7 @@ pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> Com
         check_manifests(client, &sources, &options.chart, ui).await?
     };
     check::print_warnings(&sources, ui);
+
     let (client, found) = match &name {
         Some(name) => {
             let found = find::find_task_by_name(client, name.as_str()).await?;
@@ -93,6 +98,7 @@ pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> Com
     if let (None, Some(revision)) = (&id, options.if_revision) {
         return Err(missing_revision(name.as_ref(), revision));
     }
+
     let files = std::mem::take(&mut sources.files);
     let mut upload = Upload {
         files,
@@ -100,6 +106,7 @@ pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> Com
         options: revision_options,
         if_match: options.if_revision,
     };
+
     if options.dry_run {
         let mut plan = client.plan_changes(id.as_deref(), &upload).await?;
         plan.problems = plan
@@ -109,9 +116,11 @@ pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> Com
             .collect();
         return show_plan(&plan, ui);
     }
+
     if let Some(task) = &live {
         prune_guard::check_upload(&client, task, rendered.as_ref(), &upload).await?;
     }
+
     let lifetime = upload
         .options
         .delete_after
@@ -123,6 +132,7 @@ pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> Com
     } else {
         send_manifests(&client, id.as_deref(), &upload).await?
     };
+
     match lifetime {
         Some(lifetime) => report!(
             "note: the task is deleted in {}, unless it is applied again",
@@ -133,6 +143,7 @@ pub async fn run(client: &Client, mut options: ApplyOptions, ui: &mut Ui) -> Com
         }
         None => {}
     }
+
     if !options.waiting.wait {
         return wait::print_accepted(&accepted, ui);
     }
@@ -286,6 +297,7 @@ fn unrestricted_tenant() -> Tenant {
         PriorityClassName,
         SchedulerName,
     ];
+
     Tenant {
         policy: Policy::Privileged,
         allow: allow.into(),

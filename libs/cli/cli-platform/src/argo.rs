@@ -83,6 +83,7 @@ pub fn read_settings(folder: &Path, name: &str, source: &Value) -> Result<Source
         let Some(patch) = read_documents(file)?.into_iter().next() else {
             continue;
         };
+
         // Outside `follow`, the kustomization is the user's own file, which Marea does not edit.
         let mut settings = parse_source(&patch);
         settings.unsupported.extend(
@@ -94,6 +95,7 @@ pub fn read_settings(folder: &Path, name: &str, source: &Value) -> Result<Source
                 file.display()
             )));
         }
+
         merge_patch(&mut source, patch);
     }
     Ok(parse_source(&source))

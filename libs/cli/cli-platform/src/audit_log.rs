@@ -26,10 +26,12 @@ pub async fn run(client: &Client, options: &AuditLogOptions, ui: &mut Ui) -> Com
             break;
         }
     }
+
     if !ui.print_json_or_yaml(&json!({ "entries": entries }))? {
         if entries.is_empty() {
             return Ok(ui.print_line("no changes")?);
         }
+
         let mut table = Table::new(&["TIME", "WHO", "ACTION", "SUBJECT", "DETAIL"]);
         for entry in &entries {
             let time = format_time(entry.time);
@@ -47,6 +49,7 @@ pub async fn run(client: &Client, options: &AuditLogOptions, ui: &mut Ui) -> Com
         }
         table.print(ui)?;
     }
+
     if cursor.is_some() {
         report!("there are older changes; show all with --limit 0");
     }

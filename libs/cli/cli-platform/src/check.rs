@@ -65,6 +65,7 @@ pub fn check_sources(
         }
         problems.extend(outline.problems);
     }
+
     let mut rendered = None;
     if !problems.iter().any(Problem::is_error) {
         // Also reports the warnings of `check_syntax`, so its problems replace the earlier ones.
@@ -72,6 +73,7 @@ pub fn check_sources(
         problems = rendering.problems;
         rendered = rendering.rendered;
     }
+
     let located = problems.into_iter().map(|p| sources.locate(p));
     CheckResult {
         problems: sources.warnings.iter().cloned().chain(located).collect(),
@@ -107,6 +109,7 @@ pub async fn run(options: &CheckOptions, ui: &mut Ui) -> CommandResult {
     let sources = ManifestInput::new(&files, options.recursive, &options.chart)?
         .read_for_check(options.cluster_wide)
         .await?;
+
     let tenant = options.chart.place_tenant(Tenant {
         policy: options.policy.into(),
         cluster_wide: options.cluster_wide,
@@ -117,12 +120,14 @@ pub async fn run(options: &CheckOptions, ui: &mut Ui) -> CommandResult {
     } else {
         Defaults::Add
     };
+
     let checked = check_sources(&sources, &tenant, defaults, UnknownKinds::of(&tenant));
     let errors = checked.problems.iter().filter(|p| p.is_error()).count();
     let added = options
         .diff
         .then(|| diff_defaults(&sources, &tenant, &checked))
         .flatten();
+
     if matches!(ui.format, OutputFormat::Json | OutputFormat::Yaml) {
         let objects = checked.count_objects();
         ui.print_json_or_yaml(
@@ -136,6 +141,7 @@ pub async fn run(options: &CheckOptions, ui: &mut Ui) -> CommandResult {
             ui,
         )?;
     }
+
     if errors == 0 {
         Ok(())
     } else {
@@ -173,6 +179,7 @@ fn print_manifest_verdict(
     if let Some(added) = added {
         revision_diff::print_diff("", added, ui)?;
     }
+
     let errors = checked.problems.iter().filter(|p| p.is_error()).count();
     let warnings = checked.problems.len() - errors;
     let counted = format!(
@@ -185,6 +192,7 @@ fn print_manifest_verdict(
         format_count(files, "file"),
         format_count(checked.count_objects(), "object")
     );
+
     match errors {
         0 => ui.print_line(format_args!(
             "{}: {read}; {counted}",

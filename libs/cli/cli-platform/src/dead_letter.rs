@@ -52,6 +52,7 @@ async fn apply_action(
         LetterAction::Requeued => "requeued",
         LetterAction::Dropped => "dropped",
     };
+
     let mut done = vec![];
     let mut failed = Ok(());
     for ids in ids.chunks(CONCURRENT_REQUESTS) {
@@ -61,11 +62,13 @@ async fn apply_action(
                 LetterAction::Dropped => client.drop_dead_letter(id).await,
             }
         }));
+
         for (id, answer) in ids.iter().zip(answers.await) {
             if let Err(error) = answer {
                 failed = failed.and(Err(letter_failure(error)));
                 continue;
             }
+
             done.push(id);
             match ui.format {
                 OutputFormat::Table | OutputFormat::Wide => {
@@ -75,10 +78,12 @@ async fn apply_action(
                 OutputFormat::Json | OutputFormat::Yaml => {}
             }
         }
+
         if failed.is_err() {
             break;
         }
     }
+
     ui.print_json_or_yaml(&json!({ word: done }))?;
     failed
 }
@@ -102,6 +107,7 @@ fn print_letters(letters: &[DeadLetter], ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(&json!({ "dead_letters": letters }))? {
         return Ok(());
     }
+
     if ui.format == OutputFormat::Name {
         return Ok(letters
             .iter()
@@ -110,6 +116,7 @@ fn print_letters(letters: &[DeadLetter], ui: &mut Ui) -> CommandResult {
     if letters.is_empty() {
         return Ok(ui.print_line("no dead letters")?);
     }
+
     let mut table = Table::new(&["ID", "QUEUE", "TYPE", "TIME", "REASON"]);
     for letter in letters {
         let DeadLetter {
@@ -136,9 +143,11 @@ async fn show_letter(client: &Client, id: &str, ui: &mut Ui) -> CommandResult {
         Failure::failed(format!("there is no dead letter `{id}`"))
             .hint("list dead letters with `{marea} dead-letter list`")
     })?;
+
     if ui.print_json_or_yaml(letter)? {
         return Ok(());
     }
+
     for (what, value) in [
         ("id", &letter.id),
         ("queue", &letter.queue),

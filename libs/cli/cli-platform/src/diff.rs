@@ -51,6 +51,7 @@ async fn diff_revisions(
             .iter()
             .any(|object| object.manifest["kind"] == "Secret")
     });
+
     if !ui.print_json_or_yaml(&json!({ "objects": objects }))? {
         match ui.format {
             OutputFormat::Name => objects
@@ -65,6 +66,7 @@ async fn diff_revisions(
             _ => revision_diff::print_diff("", &revision_diff::join_diffs(&objects), ui)?,
         }
     }
+
     if has_secrets {
         report!("warning: the values of Secrets are hidden, so they were not compared");
     }
@@ -167,6 +169,7 @@ pub fn show_plan(plan: &DryRunResult, ui: &mut Ui) -> CommandResult {
                 "the revision would fail; the errors are at the end".to_owned(),
             )];
         }
+
         for (label, text) in lines {
             ui.print_line(format_args!(
                 "{}{}",
@@ -176,6 +179,7 @@ pub fn show_plan(plan: &DryRunResult, ui: &mut Ui) -> CommandResult {
         }
         ui.print_line("")?;
     }
+
     if ui.format == OutputFormat::Table {
         plan.changes.iter_mut().for_each(summary::remove_noise);
     }
@@ -188,6 +192,7 @@ fn print_field(field: &FieldChange, ui: &mut Ui) -> CommandResult {
         |value: &Option<Value>| value.as_ref().map_or("(none)".to_owned(), Value::to_string);
     let from = shown(&field.from);
     let to = shown(&field.to);
+
     let has_lines = [&field.from, &field.to]
         .iter()
         .any(|v| v.as_ref().is_some_and(has_lines));
@@ -195,6 +200,7 @@ fn print_field(field: &FieldChange, ui: &mut Ui) -> CommandResult {
         let line = format!("    {}: {from} → {to}", field.field);
         return Ok(ui.print_line(escape_controls(&line))?);
     }
+
     let head = format!("    {}:", field.field);
     ui.print_line(escape_controls(&head))?;
     let from = value_lines(field.from.as_ref());

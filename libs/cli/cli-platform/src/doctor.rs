@@ -207,12 +207,14 @@ async fn check_flow(client: &Client, report: &Value, is_complete: bool) -> Vec<F
     let Ok(flow) = limit_time(client, client.get_flow(false)).await else {
         return vec![];
     };
+
     let refusing = flow.stores.iter().zip(&STORES).filter(|(figures, store)| {
         !is_complete
             && figures.refuses_writes == Some(true)
             && find_refusal(report, store).is_none()
     });
     let refusals = refusing.map(|(_, store)| describe_refusal(store, None));
+
     let losses = flow
         .findings
         .iter()
@@ -280,12 +282,14 @@ fn describe_contests(contests: &Result<Vec<Contest>, Error>, report: &Value) -> 
             advice,
         ));
     }
+
     let all = match contests {
         Ok(all) => all,
         // The token may allow casting but not reading.
         Err(error) if is_refusal(error) => return None,
         Err(error) => return Some(Finding::failed("contests", describe_error(error), SEE_LOGS)),
     };
+
     let shown: Vec<_> = all
         .iter()
         .map(|one| format!("{} ({})", one.name, one.state.as_str()))
@@ -310,9 +314,11 @@ fn print_findings(findings: &[Finding], ui: &mut Ui) -> CommandResult {
             json!({ "ok": ok, "what": f.what, "text": f.text, "advice": advice(f) })
         })
         .collect();
+
     if ui.print_json_or_yaml(&value)? || ui.format == OutputFormat::Name {
         return Ok(());
     }
+
     for finding in findings {
         let mark = match finding.outcome {
             Outcome::Passed => ui.paint(Tone::Good, "ok  "),

@@ -67,12 +67,14 @@ fn print_files(value: &Value, ui: &mut Ui) -> CommandResult {
     let sources = value.get("files").unwrap_or(value).clone();
     let files: Vec<SourceFile> =
         serde_json::from_value(sources).map_err(|e| unexpected_answer("source", &e))?;
+
     for file in &files {
         let end = if file.content.ends_with('\n') {
             ""
         } else {
             "\n"
         };
+
         // kubectl rejects a byte-order mark within a document.
         let joined = encoding::strip_byte_order_mark(&file.content);
         let text = match (ui.format, files.len()) {

@@ -28,6 +28,7 @@ pub async fn run(client: &Client, options: &HistoryOptions, ui: &mut Ui) -> Comm
     } else {
         options.limit
     };
+
     let mut revisions = Vec::new();
     let mut before = None;
     while revisions.len() < limit {
@@ -40,6 +41,7 @@ pub async fn run(client: &Client, options: &HistoryOptions, ui: &mut Ui) -> Comm
             break;
         }
     }
+
     let follows = client.find_follow(&id).await?;
     if ui.format == OutputFormat::Name {
         revisions
@@ -52,6 +54,7 @@ pub async fn run(client: &Client, options: &HistoryOptions, ui: &mut Ui) -> Comm
             print_follow(follows, ui)?;
         }
     }
+
     if before.is_some() {
         report!("there are older revisions; show all with --limit 0");
     }
@@ -66,6 +69,7 @@ fn print_revisions(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
         .iter()
         .any(|entry| !entry.provenance.chart.is_empty());
     columns.extend(has_charts.then_some("CHART"));
+
     let mut table = Table::new(&columns);
     for entry in revisions {
         let mut images = entry.describe_images();
@@ -73,6 +77,7 @@ fn print_revisions(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
             let more = images.split_off(MAX_IMAGES).len();
             images.push(format!("and {more} more"));
         }
+
         let outcome = match entry.reverted_to {
             Some(to) => format!("{}, reverted to {to}", entry.state.as_str()),
             None => format!(
@@ -81,11 +86,13 @@ fn print_revisions(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
                 if entry.live { ", live" } else { "" }
             ),
         };
+
         let author = &entry.provenance.author;
         let action = Some(entry.action.as_str()).filter(|action| *action != "apply");
         let message = action
             .into_iter()
             .chain(Some(entry.provenance.message.as_str()).filter(|text| !text.is_empty()));
+
         let or_dash = |text: String| {
             if text.is_empty() {
                 cell(Tone::Dim, "-")
@@ -93,6 +100,7 @@ fn print_revisions(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
                 text.into()
             }
         };
+
         let mut row = vec![
             entry.revision.to_string().into(),
             format_time(entry.time).into(),

@@ -28,6 +28,7 @@ pub async fn run(client: &Client, command: NotifyCommand, ui: &mut Ui) -> Comman
                 None => find_only_receiver(client).await?,
             };
             let attempt = client.test_receiver(&id).await.map_err(add_list_hint)?;
+
             match &attempt.problem {
                 Some(problem) => Err(Failure::failed(format!(
                     "receiver {id} has not accepted the event: {}",
@@ -59,6 +60,7 @@ async fn add_receiver(client: &Client, options: ReceiverOptions, ui: &mut Ui) ->
         note,
         page_url,
     } = options;
+
     if url == "-" {
         let line = std::io::stdin().lines().next().and_then(Result::ok);
         url = line
@@ -66,6 +68,7 @@ async fn add_receiver(client: &Client, options: ReceiverOptions, ui: &mut Ui) ->
             .trim()
             .to_owned();
     }
+
     let page_url = Some(page_url.unwrap_or_else(|| client.server()));
     let created = client
         .add_receiver(&ReceiverRequest {
@@ -76,6 +79,7 @@ async fn add_receiver(client: &Client, options: ReceiverOptions, ui: &mut Ui) ->
             page_url,
         })
         .await?;
+
     let CreatedReceiver {
         receiver: Receiver {
             id, origin, format, ..
@@ -107,6 +111,7 @@ fn print_receivers(receivers: &[Receiver], ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(&json!({ "receivers": receivers }))? {
         return Ok(());
     }
+
     if ui.format == OutputFormat::Name {
         return Ok(receivers
             .iter()
@@ -116,6 +121,7 @@ fn print_receivers(receivers: &[Receiver], ui: &mut Ui) -> CommandResult {
         report!("no receivers; add one with `{} notify add URL`", ui.program);
         return Ok(());
     }
+
     let mut table = Table::new(&["ID", "HOST", "NOTE", "FORMAT", "EVENTS", "LAST DELIVERY"]);
     for receiver in receivers {
         let last = receiver.last_attempt.as_ref().map_or_else(
@@ -128,11 +134,13 @@ fn print_receivers(receivers: &[Receiver], ui: &mut Ui) -> CommandResult {
                 }
             },
         );
+
         let events = if receiver.events.is_empty() {
             "all".to_owned()
         } else {
             receiver.events.join(", ")
         };
+
         let texts = [
             receiver.id.as_str(),
             &receiver.origin,

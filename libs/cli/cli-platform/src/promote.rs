@@ -39,6 +39,7 @@ pub async fn promote_images(
     } else {
         client.clone()
     };
+
     let (client, target) = find::find_task_to_change(client, &options.to).await?;
     if !target.state.is_final() {
         return Err(describe_unsettled(
@@ -47,6 +48,7 @@ pub async fn promote_images(
             target.state,
         ));
     }
+
     let (source, origin) = find::find_task_to_change(&source, &options.from)
         .await
         .map_err(|failure| {
@@ -59,10 +61,12 @@ pub async fn promote_images(
                 failure
             }
         })?;
+
     let images = read_healthy_images(&source, &origin).await?;
     let id = target.id.to_string();
     let own = manifests::list_images(client.get_rendered(&id, target.live_revision).await?);
     let images = select_images(images, &own, &options.only)?;
+
     if let Some(live) = origin
         .live_revision
         .filter(|live| *live != origin.desired_revision)
@@ -78,6 +82,7 @@ pub async fn promote_images(
             state.as_str()
         );
     }
+
     let describe = || {
         describe_promotion(&own, &images, options.only.is_empty())
             .iter()
@@ -89,6 +94,7 @@ pub async fn promote_images(
         describe();
         return show_plan(&plan, ui);
     }
+
     let accepted = client
         .replace_images(&id, &images, target.desired_revision, &revision_options)
         .await?;
@@ -114,6 +120,7 @@ fn select_images(
                     && manifests::choose_image(target, &offered) == Ok(Some(&source.image))
             })
     };
+
     if let Some(unknown) = only
         .iter()
         .find(|wanted| !offered.iter().any(|source| is_named(source, wanted)))
@@ -127,6 +134,7 @@ fn select_images(
         ));
         return Err(failure.hint(escape_controls(&format!("it has {}", known.join(", ")))));
     }
+
     Ok(offered
         .iter()
         .filter(|source| only.is_empty() || only.iter().any(|wanted| is_named(source, wanted)))
@@ -198,11 +206,13 @@ async fn read_healthy_images(
     let rendered = client
         .get_rendered(&id, Some(find_running_revision(status)?))
         .await?;
+
     let refuse = |cause: &str| {
         Failure::failed(escape_controls(&format!(
             "nothing was promoted: task {task} {cause}"
         )))
     };
+
     // A paused Deployment counts as healthy, but its pods may have earlier images.
     let mut objects = client
         .get_pods(&id)
@@ -217,6 +227,7 @@ async fn read_healthy_images(
             bad.object, bad.message
         )));
     }
+
     if client.get_status(&id).await?.desired_revision != status.desired_revision {
         return Err(refuse(
             "has just got a new revision; try again when it has ended",

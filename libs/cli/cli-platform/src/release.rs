@@ -13,6 +13,7 @@ pub async fn restart_task(client: &Client, options: RestartOptions, ui: &mut Ui)
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
     let id = status.id.to_string();
     let revision = find_running_revision(&status)?;
+
     if !status
         .objects
         .iter()
@@ -23,6 +24,7 @@ pub async fn restart_task(client: &Client, options: RestartOptions, ui: &mut Ui)
             status.name
         )));
     }
+
     let accepted = client
         .restart_task(
             &id,
@@ -31,6 +33,7 @@ pub async fn restart_task(client: &Client, options: RestartOptions, ui: &mut Ui)
             &options.revision_options.into(),
         )
         .await?;
+
     if !options.waiting.wait {
         return wait::print_accepted(&accepted, ui);
     }
@@ -96,6 +99,7 @@ pub async fn approve_canary(
 pub async fn rerun_job(client: &Client, options: RerunOptions, ui: &mut Ui) -> CommandResult {
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
     let job = &options.job;
+
     let newest = status
         .revisions
         .iter()
@@ -111,6 +115,7 @@ pub async fn rerun_job(client: &Client, options: RerunOptions, ui: &mut Ui) -> C
         || find_running_revision(&status),
         |failed| Ok(failed.revision),
     )?;
+
     let latest = status.desired_revision;
     let accepted = client
         .rerun_job(
@@ -121,11 +126,13 @@ pub async fn rerun_job(client: &Client, options: RerunOptions, ui: &mut Ui) -> C
             &options.revision_options.into(),
         )
         .await?;
+
     if failed.is_some() {
         report!(
             "note: {job} has failed revision {revision}, which continues if the Job now succeeds"
         );
     }
+
     if !options.waiting.wait {
         return wait::print_accepted(&accepted, ui);
     }
@@ -149,6 +156,7 @@ pub(crate) fn find_running_revision(status: &TaskStatus) -> Result<Revision, Fai
             status.state,
         ));
     };
+
     let runs = newest.state == State::Done
         || newest
             .problems

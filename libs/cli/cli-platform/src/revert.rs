@@ -22,11 +22,13 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
             .await?
             .ok_or_else(|| no_healthy_revision(&status))?,
     };
+
     if status.revisions.iter().any(|known| {
         known.revision == to && matches!(known.state, State::Failed | State::Superseded)
     }) {
         report!("warning: revision {to} never became DONE, and a revert runs no check or trial");
     }
+
     let mut run_options: RevisionOptions = options.revision_options.into();
     run_options.provenance.message = options.message.unwrap_or_default();
     let runs_already = status.live_revision == Some(to)
@@ -36,6 +38,7 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
             "note: revision {to} runs already, because the latest one has not; to go further back, add --to N"
         );
     }
+
     if options.dry_run {
         let plan = client
             .plan_revert(&status.id.to_string(), to, &run_options)
@@ -48,14 +51,17 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
         report!("a revert would return to revision {to}{copies}");
         return show_plan(&plan, ui);
     }
+
     prune_guard::check_revert(&client, &status, to, &run_options).await?;
     let accepted = client
         .revert_task(&status.id.to_string(), to, &run_options)
         .await?;
+
     if options.waiting.wait {
         let what = wait::Wait::new(&accepted, options.waiting.timeout);
         return wait::run_until_interrupt(&client, &what, ui).await;
     }
+
     let state = ui.paint(Tone::from(accepted.state), accepted.state.as_str());
     let message = format!(
         "task {} revision {}, as revision {to}: {state}",

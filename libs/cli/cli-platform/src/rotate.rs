@@ -19,6 +19,7 @@ pub async fn run(client: &Client, options: &RotateOptions, ui: &mut Ui) -> Comma
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
     let name = &status.name;
     let revision = find_applied_revision(&status)?;
+
     let applied = client
         .get_rendered(&status.id.to_string(), Some(revision))
         .await?;
@@ -28,9 +29,11 @@ pub async fn run(client: &Client, options: &RotateOptions, ui: &mut Ui) -> Comma
         ))
         .hint(format_args!("pods get servers with the annotation {NEEDS}")));
     }
+
     let accepted = client
         .rotate_credentials(&status.id.to_string(), revision)
         .await?;
+
     if options.waiting.wait {
         // A revert would not bring back the old credentials.
         let what = wait::Wait {
@@ -39,6 +42,7 @@ pub async fn run(client: &Client, options: &RotateOptions, ui: &mut Ui) -> Comma
         };
         return wait::run_until_interrupt(&client, &what, ui).await;
     }
+
     let state = ui.paint(Tone::from(accepted.state), accepted.state.as_str());
     let message = format!(
         "task {name} revision {}, with new credentials: {state}",

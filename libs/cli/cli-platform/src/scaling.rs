@@ -42,6 +42,7 @@ async fn pause(client: &Client, options: &PauseOptions, ui: &mut Ui) -> CommandR
         .pause_scaling(rule, *until, *down_only)
         .await
         .map_err(rule_failure)?;
+
     let what = if *down_only { "steps down of " } else { "" };
     let name = &status.name;
     let end = match until {

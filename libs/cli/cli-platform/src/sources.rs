@@ -100,6 +100,7 @@ impl Sources {
             self.add("stdin.yaml", "stdin".to_owned(), &bytes);
             return Ok(());
         }
+
         if !argument.is_dir() {
             let name = argument
                 .file_name()
@@ -108,6 +109,7 @@ impl Sources {
                 .into_owned();
             return self.add_file(&name, argument);
         }
+
         let mut found = Vec::new();
         collect_files(argument, recursive, &mut found).map_err(|e| read_failure(argument, &e))?;
         found.sort();
@@ -149,6 +151,7 @@ impl Sources {
                 (problem.line, problem.column) = (0, 0);
             }
         }
+
         if problem.code == manifests::DUPLICATE_OBJECT {
             // The message names the other file as `name:line`. One name may be the end of another, so the longest counts.
             let named = self

@@ -35,6 +35,7 @@ fn list(tenants: &[Tenant], ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(&json!({ "tenants": tenants }))? {
         return Ok(());
     }
+
     if ui.format == OutputFormat::Name {
         return Ok(tenants
             .iter()
@@ -43,6 +44,7 @@ fn list(tenants: &[Tenant], ui: &mut Ui) -> CommandResult {
     if tenants.is_empty() {
         return Ok(ui.print_line("no tenants")?);
     }
+
     let mut table = Table::new(&["NAME", "POLICY", "NAMESPACES", "ALLOWED"]);
     for tenant in tenants {
         let policy = tenant.policy.to_string();
@@ -113,6 +115,7 @@ async fn set_tenant(
         }
         Err(error) => return Err(error.into()),
     };
+
     let inherit_tasks = fields.inherit_tasks;
     let stored = tenant.clone();
     apply_options(&mut tenant, fields);
@@ -122,6 +125,7 @@ async fn set_tenant(
             tenant.name
         )));
     }
+
     match client.put_tenant(&tenant, inherit_tasks).await {
         Err(error) if grants::can_remedy(&error) => {
             // The server shows only the namespaces of a stored tenant.
@@ -142,10 +146,12 @@ async fn set_tenant(
         }
         result => drop(result?),
     }
+
     if !tenant.extra_kinds.is_empty() {
         // The server has completed the definitions.
         tenant = client.tenant(tenant.name.as_str()).await?;
     }
+
     uses::warn_about_namespaces(client, &tenant.name).await;
     let word = if is_new { "created" } else { "changed" };
     Ok(ui.print_result(
@@ -187,6 +193,7 @@ fn apply_options(tenant: &mut Tenant, fields: TenantOptions) {
             .filter(|domain| !domain.is_empty())
             .collect();
     }
+
     tenant.cluster_wide = fields.cluster_wide.unwrap_or(tenant.cluster_wide);
     tenant.policy = fields.policy.map_or(tenant.policy, Policy::from);
     tenant.max_replicas = fields.max_replicas.unwrap_or(tenant.max_replicas);
@@ -200,6 +207,7 @@ fn apply_options(tenant: &mut Tenant, fields: TenantOptions) {
     if let Some(account) = fields.service_account {
         tenant.service_account = Some(account).filter(|name| name != WITHDRAW_ALL);
     }
+
     let requests = &mut tenant.default_requests;
     requests.cpu = fields.cpu.unwrap_or(std::mem::take(&mut requests.cpu));
     requests.memory = fields
@@ -234,6 +242,7 @@ mod tests {
             service_account,
             ..Tenant::local()
         };
+
         let arguments = [
             "--allow=none",
             "--allow-kind=none",
@@ -245,6 +254,7 @@ mod tests {
         let TenantCommand::Set { fields, .. } = cli.command else {
             panic!("another command")
         };
+
         apply_options(&mut tenant, *fields);
         assert!(
             tenant.allow.is_empty() && tenant.extra_kinds.is_empty() && tenant.domains.is_empty(),

@@ -67,6 +67,7 @@ impl ChangedLines<'_> {
             old.push(cut_line(removed, of_removed));
             new.push(cut_line(added, of_added));
         }
+
         old.extend(
             self.removed
                 .drain(..)
@@ -79,6 +80,7 @@ impl ChangedLines<'_> {
                 .skip(pairs)
                 .map(|line| cut_line(line, 0..MAX_LINE_LENGTH)),
         );
+
         shown.extend(old.into_iter().chain(new));
     }
 }
@@ -93,6 +95,7 @@ fn differing_ranges(old: &str, new: &str) -> (Range<usize>, Range<usize>) {
         .take_while(|(a, b)| a == b)
         .count()
         + 1;
+
     let old_length = old.chars().count();
     let new_length = new.chars().count();
     let rest = old_length.min(new_length) - before;
@@ -103,6 +106,7 @@ fn differing_ranges(old: &str, new: &str) -> (Range<usize>, Range<usize>) {
         .take(rest)
         .take_while(|(a, b)| a == b)
         .count();
+
     let start = before.saturating_sub(CONTEXT_IN_LINE);
     (
         start..old_length - after + CONTEXT_IN_LINE,

@@ -25,6 +25,7 @@ pub async fn run(client: &Client, command: TokenCommand, ui: &mut Ui) -> Command
         } => {
             let scopes = scopes.into_iter().map(Scope::from).collect();
             let expires = expires.map(expiry_after).transpose()?;
+
             let created = client
                 .create_token(&TokenRequest {
                     tenant,
@@ -34,6 +35,7 @@ pub async fn run(client: &Client, command: TokenCommand, ui: &mut Ui) -> Command
                 })
                 .await;
             let created = created.map_err(|e| Failure::with_list_hint(e, "tenant list"))?;
+
             if matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
                 // Only the token goes to stdout, so that a script can store it in a variable.
                 report!("the token is shown only once: store it now");
@@ -69,6 +71,7 @@ fn print_tokens(tokens: &[Token], ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(&json!({ "tokens": tokens }))? {
         return Ok(());
     }
+
     if ui.format == OutputFormat::Name {
         return Ok(tokens
             .iter()
@@ -77,6 +80,7 @@ fn print_tokens(tokens: &[Token], ui: &mut Ui) -> CommandResult {
     if tokens.is_empty() {
         return Ok(ui.print_line("no tokens")?);
     }
+
     let mut table = Table::new(&["ID", "TENANT", "SCOPES", "EXPIRES", "NOTE"]);
     for token in tokens {
         let scopes = Scope::join(&token.scopes);

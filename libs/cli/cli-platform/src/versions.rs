@@ -24,15 +24,18 @@ pub async fn run(client: &Client, options: VersionsOptions, ui: &mut Ui) -> Comm
     if let Some(VersionsCommand::Record(options)) = options.command {
         return record(client, *options, ui).await;
     }
+
     let selection = BoardSelection {
         environments: options.environment.join(","),
         search: options.search,
         drift: options.drift,
         ..BoardSelection::default()
     };
+
     if options.watch {
         return watch(client, &selection, ui).await;
     }
+
     let board = client.versions(&selection).await?;
     refuse_unknown_environments(&options.environment, &board)?;
     if options.check {
@@ -86,6 +89,7 @@ async fn record(client: &Client, options: RecordOptions, ui: &mut Ui) -> Command
         at,
         removed,
     } = options;
+
     // A repeated request must have the same time.
     let at = Some(at.unwrap_or_else(Timestamp::now));
     let report = ReportBody {
@@ -100,11 +104,13 @@ async fn record(client: &Client, options: RecordOptions, ui: &mut Ui) -> Command
         repository,
         removed,
     };
+
     let receipt = client
         .clone()
         .retry_for(RETRY_TIME)
         .record_version(&report)
         .await?;
+
     let effect = match receipt.outcome {
         ReportEffect::Current => "recorded",
         ReportEffect::Late => "recorded in the history; a newer deployment is known",

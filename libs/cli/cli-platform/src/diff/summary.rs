@@ -56,6 +56,7 @@ pub(super) fn summarize_plan(plan: &DryRunResult) -> Vec<(&'static str, String)>
         .filter(|(number, _)| *number > 0)
         .map(|(number, verb)| format!("{number} {verb}"));
     let mut lines = vec![("objects", join_names(counts.collect(), "none"))];
+
     let mut images = Vec::new();
     for image in plan
         .changes
@@ -70,6 +71,7 @@ pub(super) fn summarize_plan(plan: &DryRunResult) -> Vec<(&'static str, String)>
     if !images.is_empty() {
         lines.push(("images", join_names(images, "")));
     }
+
     let deleted: Vec<_> = plan
         .changes
         .iter()
@@ -87,6 +89,7 @@ pub(super) fn summarize_plan(plan: &DryRunResult) -> Vec<(&'static str, String)>
             ),
         ));
     }
+
     lines.extend(plan.summary.iter().flat_map(describe_effects));
     lines
 }
@@ -104,10 +107,12 @@ fn describe_effects(summary: &PlanSummary) -> [(&'static str, String); 3] {
         };
         format!("{} for {}{approval}", trial.rollout, trial.object)
     });
+
     let pods = match summary.replaced_pods.as_slice() {
         [] => "none are replaced".to_owned(),
         workloads => format!("replaced in {}", join_names(workloads.to_vec(), "")),
     };
+
     [
         ("pods", pods),
         (
@@ -160,9 +165,11 @@ pub(super) fn remove_noise(change: &mut Change) {
             || (field.field.contains("metadata.")
                 && BOOKKEEPING.iter().any(|part| field.field.contains(part)))
     };
+
     if !change.fields.iter().all(is_noise) {
         change.fields.retain(|field| !is_noise(field));
     }
+
     for field in change
         .fields
         .iter_mut()

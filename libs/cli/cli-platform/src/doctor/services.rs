@@ -33,12 +33,14 @@ pub(super) async fn check_services(
         let ballots = client.ballots(&contest?.name, &[("id", "doctor")]);
         Some(limit_time(client, ballots).await.map(drop))
     };
+
     let (log, votes, rules, board) = tokio::join!(
         log,
         limit_time(client, client.check_ingest()),
         limit_time(client, client.scaling_rules()),
         limit_time(client, client.versions(&selection)),
     );
+
     let checks = [
         ("log", "ballot log", "the ballot log can be read", log),
         (
@@ -60,6 +62,7 @@ pub(super) async fn check_services(
             Some(board.map(drop)),
         ),
     ];
+
     let mut findings = Vec::from_iter(describe_report(report));
     let mut skipped = Vec::from_iter(
         contests
@@ -67,6 +70,7 @@ pub(super) async fn check_services(
             .is_err_and(is_refusal)
             .then_some("contests"),
     );
+
     for (what, part, success, response) in checks {
         match response {
             Some(Ok(())) => findings.push(Finding::passed(what, success)),
@@ -77,6 +81,7 @@ pub(super) async fn check_services(
             _ => skipped.push(part),
         }
     }
+
     skipped.extend(HIDDEN_PARTS);
     let advice = "these cannot be checked from here; if something does not work, see `kubectl -n marea get pods` or \
                   `docker compose -f docker/compose.yaml ps`, and the log of ingest";

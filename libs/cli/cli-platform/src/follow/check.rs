@@ -174,6 +174,7 @@ impl HeadCheck {
             HeadState::Held(failed.map(|failed| failed.revision)),
             HeadState::Blocked,
         );
+
         let detail = match failed {
             Some(failed) => {
                 let fate = if failed.state == State::Rejected {
@@ -188,6 +189,7 @@ impl HeadCheck {
             }
             None => "waiting until this is solved".to_owned(),
         };
+
         let detail = format!("{detail}: {}", join_lines(&obstacle.text));
         Self {
             awaits_owner: obstacle.has_other_owner,

@@ -23,6 +23,7 @@ pub(super) async fn repair_task(
     let Some(revision) = find_due_repair(task, Timestamp::now()) else {
         return Ok(None);
     };
+
     let id = task.id.to_string();
     let provenance = Provenance {
         repair: true,
@@ -37,6 +38,7 @@ pub(super) async fn repair_task(
         stable_for,
         ..RevisionOptions::default()
     };
+
     // The health does not show whether an edit is the cause.
     let plan = client.plan_revert(&id, revision, &options).await?;
     if !plan
@@ -46,6 +48,7 @@ pub(super) async fn repair_task(
     {
         return Ok(None);
     }
+
     repeat_revision(client, task, revision, &options).await
 }
 
@@ -99,6 +102,7 @@ pub(super) fn find_due_repair(task: &TaskStatus, now: Timestamp) -> Option<Revis
         .map(|first| now.duration_since(first.time))
         .take_while(|age| *age < MEMORY_TIME)
         .collect();
+
     let pause = ages
         .iter()
         .skip(1)
@@ -106,6 +110,7 @@ pub(super) fn find_due_repair(task: &TaskStatus, now: Timestamp) -> Option<Revis
     if task.health == Health::Healthy || ages.first().is_some_and(|age| *age < pause) {
         return None;
     }
+
     match task.revisions.first()? {
         failed if failed.provenance.repair && failed.state == State::Failed => failed.to,
         _ => find_running_revision(task).ok(),

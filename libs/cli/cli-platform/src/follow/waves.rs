@@ -59,6 +59,7 @@ impl Progress {
         let Ok(check) = result else {
             return Self::Stuck;
         };
+
         match &check.state {
             HeadState::Current(revision) if check.is_in_progress() => Self::Sent(revision.clone()),
             // The object that it waits for may have to leave a task of a later wave.

@@ -106,6 +106,7 @@ impl ClusterView {
             expected: Mutex::default(),
             requests: Mutex::default(),
         };
+
         Self {
             shared: Arc::new(shared),
             endpoint: OnceCell::new(),

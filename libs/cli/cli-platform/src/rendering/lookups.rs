@@ -205,12 +205,14 @@ impl Lookups {
             let Some((request, answer)) = self.find_own_secret(object) else {
                 continue;
             };
+
             for place in list_places(object) {
                 let Some((key, text)) =
                     find_key(object, &place).zip(read_text(object, &place.pointer))
                 else {
                     continue;
                 };
+
                 let stand_in = write_stand_in(&self.stand_in, request, key).into_bytes();
                 let is_passed_on =
                     match (answer.objects.first(), read_text(disguised, &place.pointer)) {
@@ -220,6 +222,7 @@ impl Lookups {
                             read_text_by_path(live, &place).as_ref() == Some(&text)
                         }
                     };
+
                 if is_passed_on {
                     let treatment = if answer.keys.is_some() {
                         KEEP_VALUES
@@ -287,6 +290,7 @@ impl Lookups {
             if answer.keys.is_some() {
                 return None;
             }
+
             values.extend(
                 answer
                     .objects
@@ -365,6 +369,7 @@ fn describe_obstacle(request: &LookupRequest, reason: Withheld) -> String {
         ..
     } = request;
     let other_way = "set the result with --values, or apply the output of `helm template`";
+
     match reason {
         Withheld::Scope => {
             format!("needs the values of Secret/{name}; use a token with the scope `secrets`")

@@ -145,12 +145,14 @@ impl Source<'_> {
                 else {
                     continue;
                 };
+
                 let live = cluster.read_live(object).await?;
                 let exists = live.keys.iter().flatten().any(|own| own == key)
                     || live
                         .objects
                         .iter()
                         .any(|secret| secret["data"].get(key).is_some());
+
                 if exists
                     && ["data", "stringData"]
                         .iter()

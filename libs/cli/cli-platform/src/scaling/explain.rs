@@ -24,12 +24,14 @@ pub async fn run(client: &Client, options: &ExplainOptions, ui: &mut Ui) -> Comm
         .await
         .map_err(rule_failure)?;
     decisions.truncate(options.limit);
+
     if ui.print_json_or_yaml(&json!({ "rule": rule, "decisions": decisions }))? {
         return Ok(());
     }
     if ui.format == OutputFormat::Name {
         return Ok(ui.print_line(&rule.name)?);
     }
+
     print_rule(&rule, ui)?;
     ui.print_line("")?;
     if decisions.is_empty() {
@@ -54,6 +56,7 @@ fn print_rule(rule: &RuleStatus, ui: &mut Ui) -> CommandResult {
         limits.min,
         limits.max
     ))?;
+
     for answer in rule
         .last_decision
         .iter()
@@ -62,6 +65,7 @@ fn print_rule(rule: &RuleStatus, ui: &mut Ui) -> CommandResult {
         let text = escape_controls(&answer.describe());
         ui.print_line(format_args!("metric    {text}"))?;
     }
+
     if let Some(problem) = &rule.problem {
         let text = ui.paint(Tone::Bad, escape_controls(problem));
         ui.print_line(format_args!("problem   {text}"))?;

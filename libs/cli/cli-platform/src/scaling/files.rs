@@ -78,6 +78,7 @@ fn check_files(sources: &Sources, scope: Option<&TenantScope>) -> (Vec<Problem>,
             file: file.name.clone(),
             ..problem
         }));
+
         for text in find_rule_texts(&file.content) {
             let own = text
                 .namespace
@@ -87,6 +88,7 @@ fn check_files(sources: &Sources, scope: Option<&TenantScope>) -> (Vec<Problem>,
                 name: file.name.clone(),
                 content: text.content.clone(),
             };
+
             let found = match parse_file(&part, scope.or(own.as_ref())) {
                 Ok(parsed) => {
                     rules += parsed.rules.len();
@@ -97,6 +99,7 @@ fn check_files(sources: &Sources, scope: Option<&TenantScope>) -> (Vec<Problem>,
             problems.extend(found.into_iter().map(|problem| text.locate(problem)));
         }
     }
+
     (
         problems
             .into_iter()
@@ -139,11 +142,13 @@ fn parse_file(file: &SourceFile, scope: Option<&TenantScope>) -> Result<RuleFile
             })
             .collect()
     };
+
     let mut text = file.content.clone();
     if scope.is_some() {
         // A task's rules are in a ConfigMap of its tenant, and get the id when the task is rendered.
         text = text.replace(TASK_ID_PLACEHOLDER, EXAMPLE_TASK_ID);
     }
+
     let parsed = RuleFile::parse_in_scope(&text, &catalog(), scope).map_err(name_all)?;
     Ok(RuleFile {
         warnings: name_all(parsed.warnings),
@@ -180,6 +185,7 @@ pub async fn replay(client: &Client, options: &ReplayOptions, ui: &mut Ui) -> Co
     let (sources, file) = read_file(&options.file, ui)?;
     let since = duration::format(options.since);
     let start_up = duration::format(options.start_up);
+
     let reports = match client
         .replay_scaling(&file.content, &since, &start_up)
         .await
@@ -195,9 +201,11 @@ pub async fn replay(client: &Client, options: &ReplayOptions, ui: &mut Ui) -> Co
         }
         answer => answer.map_err(rule_failure)?,
     };
+
     if ui.print_json_or_yaml(&json!({ "reports": reports }))? {
         return Ok(());
     }
+
     report_table(&reports).print(ui)?;
     for report in &reports {
         for query in &report.not_recorded {

@@ -18,17 +18,20 @@ pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(&all)? {
         return Ok(());
     }
+
     if ui.format == OutputFormat::Name {
         return Ok(all
             .rules
             .iter()
             .try_for_each(|rule| ui.print_line(&rule.name))?);
     }
+
     if all.rules.is_empty() {
         ui.print_line("no scaling rules")?;
     } else {
         rule_table(&all.rules, ui.format == OutputFormat::Wide).print(ui)?;
     }
+
     for (index, problem) in all.problems.iter().enumerate() {
         let gap = if index == 0 { "\n" } else { "" };
         let line = format!("{gap}{}", format_problem(problem, ui));
@@ -42,6 +45,7 @@ fn rule_table(rules: &[RuleStatus], wide: bool) -> Table {
     if wide {
         columns.insert(5, "DECIDED");
     }
+
     let mut table = Table::new(&columns);
     let now = Timestamp::now();
     for rule in rules {
@@ -53,6 +57,7 @@ fn rule_table(rules: &[RuleStatus], wide: bool) -> Table {
             format!("{}-{}", rule.limits.min, rule.limits.max).into(),
             describe_reason(rule).into(),
         ];
+
         if wide {
             let decided = rule
                 .last_decision

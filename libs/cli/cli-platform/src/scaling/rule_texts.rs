@@ -81,6 +81,7 @@ fn check_object(object: &Root) -> Option<Problem> {
     let Some(label) = find_value(object, &["metadata", "labels", SCALING_RULES]) else {
         return check_label(object);
     };
+
     let kind = find_value(object, &["kind"]);
     let data = find_value(object, &["data"]);
     if !has_rules(object) {
@@ -101,11 +102,13 @@ fn check_object(object: &Root) -> Option<Problem> {
         };
         return Some(place_at(problem, kind.unwrap_or(label), "kind"));
     }
+
     let version = find_value(object, &["apiVersion"]);
     if version.and_then(read_text) != Some("v1") {
         let problem = Problem::error("unread_rules", "expected v1 for a ConfigMap");
         return Some(place_at(problem, version.unwrap_or(label), "apiVersion"));
     }
+
     let Some(Node::Map(entries)) = data.map(|data| &data.value) else {
         let problem = Problem::warning(
             "unread_rules",
@@ -113,6 +116,7 @@ fn check_object(object: &Root) -> Option<Problem> {
         );
         return Some(place_at(problem, data.unwrap_or(label), "data"));
     };
+
     let (name, value) = entries
         .iter()
         .find(|(_, value)| read_text(value).is_none())?;
@@ -163,6 +167,7 @@ fn read_entries(map: &Root, file: &str) -> Vec<RuleText> {
         .and_then(read_text)
         .map(str::to_owned);
     let namespace = namespace.unwrap_or_else(|| Tenant::local().default_namespace().to_owned());
+
     let Some(Node::Map(entries)) = find_value(map, &["data"]).map(|data| &data.value) else {
         return vec![];
     };
@@ -203,6 +208,7 @@ fn read_text(value: &Root) -> Option<&str> {
 fn find_place(value: &Root, text: &str, file: &str) -> Place {
     let line = narrow(value.referenced.line());
     let column = narrow(value.referenced.column());
+
     // The location of a block is its first line that is not empty.
     let empty_lines = text
         .lines()
@@ -211,6 +217,7 @@ fn find_place(value: &Root, text: &str, file: &str) -> Place {
     let lines_before = line
         .saturating_sub(1)
         .saturating_sub(narrow(empty_lines as u64));
+
     let lines_in_file = file
         .lines()
         .skip(usize::try_from(lines_before).unwrap_or_default());

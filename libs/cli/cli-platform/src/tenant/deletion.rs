@@ -43,6 +43,7 @@ pub async fn delete_tenant(
         .get_tenant_remains(name.as_str())
         .await
         .map_err(list_hint)?;
+
     if purge == Purge::Unconfirmed {
         let list = format_list(describe_remains(&remains));
         let what = if list.is_empty() {
@@ -55,12 +56,14 @@ pub async fn delete_tenant(
                 .hint("confirm with --yes"),
         );
     }
+
     if !remains.deleted {
         client
             .delete_tenant(name.as_str())
             .await
             .map_err(list_hint)?;
     }
+
     let text = match purge {
         Purge::Confirmed => {
             wait_for_purge(client, name).await?;
@@ -87,6 +90,7 @@ async fn wait_for_purge(client: &Client, name: &TenantName) -> CommandResult {
         let Some(reason) = waiting_for else {
             return Ok(());
         };
+
         if Instant::now() > deadline {
             return Err(Failure::failed(format!(
                 "the purge of {name} still waits for {}",
@@ -94,6 +98,7 @@ async fn wait_for_purge(client: &Client, name: &TenantName) -> CommandResult {
             ))
             .hint("the server carries on; to wait again, repeat this command"));
         }
+
         if shown.replace(reason.clone()).as_ref() != Some(&reason) {
             report!("waiting for {}", escape_controls(&reason));
         }
@@ -113,6 +118,7 @@ fn describe_deletion(name: &TenantName, remains: &TenantRemains, program: &str) 
             format_count(remains.receivers, "receiver")
         );
     }
+
     let list = format_list(describe_remains(&TenantRemains {
         receivers: 0,
         ..remains.clone()
@@ -158,6 +164,7 @@ fn describe_remains(remains: &TenantRemains) -> Vec<String> {
         .map(|contest| format!("the contest {contest}"))
         .collect();
     lines.extend(remains.objects.iter().map(describe_object));
+
     let counts = [
         (
             remains.tasks,
@@ -179,6 +186,7 @@ fn describe_remains(remains: &TenantRemains) -> Vec<String> {
             format!("{} of events", format_count(remains.receivers, "receiver")),
         ),
     ];
+
     lines.extend(
         counts
             .into_iter()
@@ -200,12 +208,14 @@ fn describe_object(
     } else {
         format!(" of the cluster {target}")
     };
+
     let note = match state {
         LeftState::Kept => "",
         LeftState::HandedOver => " (left by --keep-objects, so a purge keeps it)",
         LeftState::Denied => " (if it still exists; Marea may not read it, so a purge keeps it)",
         LeftState::Unknown => " (if it still exists; the cluster does not answer)",
     };
+
     format!(
         "{object} in the namespace {}{cluster}{note}",
         object.namespace

@@ -38,6 +38,7 @@ fn list_uses(tenant: &Tenant, used: &TenantUse) -> Vec<String> {
             format_reserved_hours(month.total.hours)
         ),
     ];
+
     if let Some(cost) = month.total.cost {
         let budget = tenant
             .monthly_budget
@@ -48,11 +49,13 @@ fn list_uses(tenant: &Tenant, used: &TenantUse) -> Vec<String> {
             budget.as_deref().unwrap_or(", no budget")
         ));
     }
+
     lines.extend(
         used.cluster_problem
             .iter()
             .map(|problem| format!("namespaces: not known, because {problem}")),
     );
+
     for namespace in &used.namespaces {
         let state = namespace
             .problem

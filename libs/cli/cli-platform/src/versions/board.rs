@@ -15,17 +15,20 @@ pub fn print_board(board: &VersionBoard, ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(board)? {
         return Ok(());
     }
+
     if ui.format == OutputFormat::Name {
         return Ok(board
             .services
             .iter()
             .try_for_each(|row| ui.print_line(&row.name))?);
     }
+
     if board.services.is_empty() {
         ui.print_line("no services")?;
     } else {
         create_table(board, ui.format == OutputFormat::Wide, Timestamp::now()).print(ui)?;
     }
+
     for line in board.environments.iter().filter_map(describe_outage) {
         let line = ui.paint(Tone::Bad, line);
         ui.print_line(line)?;
@@ -50,6 +53,7 @@ fn create_table(board: &VersionBoard, wide: bool, now: Timestamp) -> Table {
         .map(|one| one.name.as_str().to_uppercase());
     let titles: Vec<String> = std::iter::once("SERVICE".to_owned()).chain(names).collect();
     let mut table = Table::new(&titles.iter().map(String::as_str).collect::<Vec<_>>());
+
     for row in &board.services {
         let cells = board
             .environments

@@ -102,6 +102,7 @@ impl Page {
                 body { (body) }
             }
         };
+
         Self {
             status: StatusCode::OK,
             markup,

@@ -115,6 +115,7 @@ impl<'a> Form<'a> {
             notice,
             ..
         } = *self;
+
         let body = html! {
             main {
                 h1 dir="auto" { (definition.title) }
@@ -170,11 +171,13 @@ impl<'a> Form<'a> {
             .per
             .is_some_and(|per| self.definition.fields[per].name == *name);
         let chosen: HashSet<&str> = self.answers.list(name).collect();
+
         let heading = html! {
             @if let Some(title) = find_title(self.definition, texts, field) { b dir="auto" { (title) } }
             small { (if is_rated { texts.pick_to_rate.clone() } else if field.has_stars() { String::new() } else { describe_limits(texts, field) }) @if !is_required { " (" (texts.optional) ")" } }
             (self.render_fault(texts, name))
         };
+
         match &field.field_type {
             FieldType::Text { values, .. } if field.is_ranked => html! {
                 fieldset.places { legend { (heading) }

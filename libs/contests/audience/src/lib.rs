@@ -84,6 +84,7 @@ pub fn find_base_url(
     if !public_url.is_empty() {
         return public_url.trim_end_matches('/').to_owned();
     }
+
     let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let host = uri
         .authority()
@@ -94,6 +95,7 @@ pub fn find_base_url(
     } else {
         "http"
     };
+
     format!(
         "{scheme}://{}",
         host.as_ref()

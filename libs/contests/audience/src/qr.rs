@@ -13,6 +13,7 @@ pub fn draw_qr_code(text: &str) -> Html {
     let Ok(code) = QrCode::encode_text(text, QrCodeEcc::Medium) else {
         return html! {};
     };
+
     let size = code.size();
     let mut path = String::new();
     for y in 0..size {
@@ -23,6 +24,7 @@ pub fn draw_qr_code(text: &str) -> Html {
                 .expect("a String takes any text");
         }
     }
+
     let whole = size + 2 * MARGIN;
     html! {
         svg.qr viewBox=(format!("0 0 {whole} {whole}")) role="img" aria-label=(text) shape-rendering="crispEdges" {

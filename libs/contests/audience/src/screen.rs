@@ -59,6 +59,7 @@ impl Screen<'_> {
         let definition = self.definition;
         let url = format!("{}{}", self.base_url, vote_path(&definition.name));
         let short = shorten_address(self.base_url, &definition.name, self.is_shared);
+
         let head = html! { noscript { meta http-equiv="refresh" content="3"; } };
         let body = html! {
             h1 dir="auto" style=(count_letters(&definition.title)) { (definition.title) }
@@ -75,6 +76,7 @@ impl Screen<'_> {
             p #offline.warning hidden { (texts.offline) }
             script data-live=(self.live_path) { (Html::from_already_escaped_const(SCREEN_SCRIPT)) }
         };
+
         Page::new(texts, &definition.title, &SCREEN_STYLES, &head, &body)
     }
 
@@ -87,6 +89,7 @@ impl Screen<'_> {
             notes,
             warnings,
         } = Board::new(self.definition, standings, texts);
+
         let columns = rows.len().div_ceil(COLUMN_ROWS).clamp(1, 4);
         let height = rows.len().div_ceil(columns).max(1);
         let has_ended = matches!(
@@ -98,6 +101,7 @@ impl Screen<'_> {
         } else {
             &texts.ballots
         };
+
         let markup = html! {
             main.ended[has_ended].wide[!self.has_invitation()] data-frame={ (self.base_url) " " (self.definition.title) } {
                 div #headline { (self.render_headline(texts, &rows)) }
@@ -117,6 +121,7 @@ impl Screen<'_> {
                 }
             }
         };
+
         Page {
             status: StatusCode::OK,
             markup,
@@ -150,6 +155,7 @@ impl Screen<'_> {
             reveal,
             ..
         } = *self.standings;
+
         let is_never = matches!(
             self.definition.audience,
             Some(Audience {
@@ -161,12 +167,14 @@ impl Screen<'_> {
         let is_never = is_never
             || !self.definition.hides_standings(state, None)
             || (state == ContestState::Closed && reveal.is_none());
+
         let shown_from = reveal.and_then(|reveal| reveal.shown_from);
         let best = rows.iter().filter_map(|row| row.place).min();
         let at_best = rows
             .iter()
             .filter(|row| best.is_some() && row.place == best);
         let names: Vec<&str> = at_best.filter_map(|row| row.label.as_deref()).collect();
+
         html! {
             @match (state, best) {
                 (ContestState::Open, _) => {},

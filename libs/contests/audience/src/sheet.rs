@@ -112,6 +112,7 @@ impl Sheet<'_> {
             else {
                 continue;
             };
+
             for (field, value) in definition.fields.iter().zip(&ballot.values) {
                 let text = format_value(texts, field, value);
                 if !text.is_empty() {
@@ -123,6 +124,7 @@ impl Sheet<'_> {
                 }
             }
         }
+
         // The first answer of a name is used, and the judge's newest name should be.
         answers.reverse();
         Answers::new(answers)
@@ -226,6 +228,7 @@ impl Sheet<'_> {
             first: wrong_inputs.first(),
             all: wrong_inputs.iter().collect(),
         };
+
         let has_codes = definition
             .audience
             .is_some_and(|audience| audience.voters == VoterProof::Code);
@@ -234,6 +237,7 @@ impl Sheet<'_> {
             .count();
         let has_several = list_score_fields(definition).count() > 1;
         let find_label = |field| find_title(definition, texts, field).unwrap_or_default();
+
         let body = html! {
             main {
                 h1 dir="auto" { (definition.title) }
@@ -279,6 +283,7 @@ impl Sheet<'_> {
                 }
             }
         };
+
         Page::new(texts, &definition.title, &PHONE_STYLES, &html! {}, &body)
     }
 
@@ -294,6 +299,7 @@ impl Sheet<'_> {
         let (mode, length) = choose_input(field);
         let typed = self.answers.get(&name);
         let saved = self.read_saved(&name);
+
         html! {
             input name=(name) value=(typed) inputmode=(mode) maxlength=(length) required[is_required]
                 data-saved=(saved) data-label=(label) aria-invalid=[wrong.all.contains(&name).then_some("true")]

@@ -79,6 +79,7 @@ pub fn show_outcome(
         Outcome::Full => ("bad", "!", &texts.full, &texts.full_detail),
         Outcome::Cleared => ("bad", "!", &texts.restarted, &texts.restarted_detail),
     };
+
     let awaited = match outcome {
         Outcome::Received(link) | Outcome::Undecided(link) => Some(link.path(&definition.name)),
         _ => None,
@@ -89,6 +90,7 @@ pub fn show_outcome(
         _ => (definition.voters.per.is_some() && state == ContestState::Open)
             .then_some(&texts.rate_another),
     };
+
     let head = html! { @if let Some(path) = &awaited { noscript { meta http-equiv="refresh" content={ "2;url=" (path) }; } } };
     let body = html! {
         main.message role="status" {
@@ -115,6 +117,7 @@ pub fn show_outcome(
             }
         }
     };
+
     let status = if awaited.is_some() {
         StatusCode::ACCEPTED
     } else {
@@ -164,6 +167,7 @@ pub fn show_state(
     } else {
         &texts.closed
     };
+
     let body = html! {
         main.message {
             p.question dir="auto" { (definition.title) }

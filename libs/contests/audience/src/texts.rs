@@ -51,10 +51,12 @@ impl Texts {
                 .iter()
                 .find(|texts| texts.language.eq_ignore_ascii_case(tag))
         };
+
         let wanted = headers
             .get(header::ACCEPT_LANGUAGE)
             .and_then(|value| value.to_str().ok())
             .unwrap_or_default();
+
         let known = wanted.split(',').filter_map(|entry| {
             let (tag, weight) = entry.split_once(';').unwrap_or((entry, "q=1"));
             let weight: f32 = weight
@@ -68,6 +70,7 @@ impl Texts {
                 find(tag.trim()).or_else(|| find(tag.trim().split('-').next()?))?,
             ))
         });
+
         let best = known.reduce(|best, next| if next.0 > best.0 { next } else { best });
         best.map(|(_, texts)| texts)
             .or_else(|| find(DEFAULT_LANGUAGE))

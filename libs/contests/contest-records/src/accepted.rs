@@ -135,8 +135,10 @@ impl ContestRecords {
         let now = Instant::now();
         let (losses, counts): (Vec<_>, Vec<_>) =
             entries.into_iter().partition(|entry| entry.key == loss_key);
+
         let keys: BTreeSet<&String> = counts.iter().map(|entry| &entry.key).collect();
         known.by_key.retain(|key, _| keys.contains(key));
+
         let mut changed = Vec::new();
         for entry in counts {
             match known
@@ -152,10 +154,12 @@ impl ContestRecords {
                 )),
             }
         }
+
         let mut reads = stream::iter(changed).buffer_unordered(CONCURRENT_READS);
         while let Some(read) = reads.try_next().await? {
             known.by_key.extend(read);
         }
+
         let loss: Option<LossRecord> = if losses.is_empty() {
             None
         } else {
@@ -174,6 +178,7 @@ impl ContestRecords {
         let BlobEntry { key, modified } = entry;
         let is_current =
             listed_at.elapsed() >= TIME_RESOLUTION || newest >= modified + TIME_RESOLUTION;
+
         let count = self.blobs.read_json(&key).await?;
         Ok(count.map(|count| {
             (

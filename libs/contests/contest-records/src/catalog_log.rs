@@ -49,6 +49,7 @@ impl From<CatalogChange> for StoredChange {
             event: None,
             writes: vec![],
         };
+
         match change {
             CatalogChange::Organized(contest) => Self { contest, ..blank },
             CatalogChange::Event(event) => Self {
@@ -276,6 +277,7 @@ impl CatalogLog {
             .buffer_unordered(CONCURRENT_CALLS)
             .try_collect::<()>()
             .await?;
+
         self.write_snapshot().await?;
         for contest in known.erasures.keys() {
             self.change(|now| {

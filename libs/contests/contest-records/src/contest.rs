@@ -205,6 +205,7 @@ impl ContestRecords {
         {
             return Ok(());
         }
+
         let prefix = self.key(&definition.name, "")?;
         for entry in self.blobs.list(&prefix, None, usize::MAX).await? {
             let Some(revision) = entry
@@ -217,6 +218,7 @@ impl ContestRecords {
             let Some(earlier) = self.read_definition(&definition.name, revision).await? else {
                 continue;
             };
+
             if let Some(tally) = definition.find_redefined_tally(&earlier) {
                 return Err(Error::Refused(format!(
                     "rename the tally `{tally}`: revision {revision} of the contest has a different tally with that \
@@ -294,6 +296,7 @@ impl ContestRecords {
                 .iter()
                 .filter_map(|entry| Some((entry.key.strip_prefix(&prefix)?, entry.modified)))
         };
+
         let revisions: Vec<ContestRevision> =
             parts().filter_map(|(part, _)| part.parse().ok()).collect();
         let current = parts()
@@ -306,6 +309,7 @@ impl ContestRecords {
         let allows_recount = parts().any(|(part, _)| part == RECOUNT);
         let has_unread = parts().any(|(part, _)| part.starts_with(unread::UNREAD));
         let redefined = if revisions.len() > 1 { current } else { None };
+
         Ok(ContestChanges {
             redefined,
             commanded,
@@ -424,6 +428,7 @@ impl ContestRecords {
                 mut gate,
             } = self.read_last_gate(name).await?;
             command(&mut gate).map_err(GateChangeError::Refused)?;
+
             let number = last + 1;
             if self
                 .writes
@@ -436,6 +441,7 @@ impl ContestRecords {
                 return Ok(NumberedGate { number, gate });
             }
         }
+
         let reason = format!("the gate of `{name}` is being changed by others; try again");
         Err(Error::Unavailable(reason).into())
     }

@@ -253,6 +253,7 @@ impl AuditedProducer {
             .cumulative
             .max(compared.map_or(0, |compared| compared.count.ballots));
         let missing_ballots = cumulative.saturating_sub(summary.ballots);
+
         let gone = context.complete && summary.is_silent(context.now);
         let lost = if gone && summary.entries_confirmed < summary.confirmed {
             missing_ballots
@@ -263,14 +264,17 @@ impl AuditedProducer {
         } else {
             0
         };
+
         // A batch that was never confirmed was never accepted.
         let has_ended = gone || (context.complete && context.is_final);
         let abandoned = if has_ended { missing_ballots - lost } else { 0 };
         let in_flight = missing_ballots - lost - abandoned;
+
         // If the producer's newest entry is a beat or its last batch, all batches before that were confirmed.
         // `complete` proves that none came after it. If ballots are lost, their beat may be lost, too.
         let is_idle = summary.last || summary.beat || (lost > 0 && confirmed >= summary.highest);
         let bounded = has_ended || (context.complete && is_idle);
+
         let producer = ProducerAudit {
             id: summary.producer,
             batches: summary.entries,

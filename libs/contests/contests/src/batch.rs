@@ -127,6 +127,7 @@ impl<'a> Batch<'a> {
             time,
             fields,
         };
+
         Self {
             header,
             ballots: vec![],

@@ -90,6 +90,7 @@ impl Definition {
                 self.tallies[*position].then.is_empty(),
             )
         });
+
         let mut charted: Vec<usize> = Vec::new();
         for position in positions {
             if charted
@@ -99,6 +100,7 @@ impl Definition {
                 charted.push(position);
             }
         }
+
         charted.sort_by_key(|position| (*position != self.board, *position));
         charted
             .into_iter()
@@ -118,10 +120,12 @@ impl Definition {
                 ),
                 Measure::Average(_) | Measure::Best(_) => false,
             };
+
         let few = fields
             .iter()
             .rposition(|field| field.list_few_values().is_some());
         let is_number = |part: usize| matches!(fields[part].field_type, FieldType::Integer { .. });
+
         match (fields.as_slice(), few) {
             _ if !tally.then.is_empty()
                 || tally.method == Method::Runoff
@@ -155,6 +159,7 @@ impl Definition {
                 .iter()
                 .find(|(name, _)| name.eq_ignore_ascii_case(text))
         };
+
         if let Some((_, color)) = find_named(value)
             && !field.is_typed()
             && field
@@ -165,6 +170,7 @@ impl Definition {
         {
             return *color;
         }
+
         let earlier: usize = self.fields[..position]
             .iter()
             .map(|field| field.field_type.values().len())
@@ -175,6 +181,7 @@ impl Definition {
             .unwrap_or_else(|| values.collect())
             .iter()
             .position(|own| own == value);
+
         let number = listed.map_or_else(
             || usize::from(Sha256::digest(&*field.to_comparable(value))[31]),
             |listed| earlier + listed,
@@ -241,6 +248,7 @@ impl BarScale {
         let (low, high) = bounds
             .reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
             .unwrap_or_default();
+
         match order {
             Order::Descending if low == 0.0 && high == 0.0 => Self {
                 start: 0.0,

@@ -91,6 +91,7 @@ fn parse_whole(text: &str) -> Option<i64> {
     if has_thousands_separators(text) {
         return None;
     }
+
     let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let exponent: usize = exponent
         .strip_prefix('+')
@@ -98,10 +99,12 @@ fn parse_whole(text: &str) -> Option<i64> {
         .parse()
         .ok()?;
     let (whole, fraction) = digits.split_once(['.', ',']).unwrap_or((digits, ""));
+
     let sign_only = whole.trim_start_matches(['+', '-']).is_empty();
     if sign_only || exponent > MAX_EXPONENT || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
+
     let (moved, rest) = fraction.split_at_checked(exponent)?;
     rest.bytes()
         .all(|byte| byte == b'0')

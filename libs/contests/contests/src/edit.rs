@@ -44,14 +44,17 @@ impl Definition {
         let position = self
             .field_position(field)
             .ok_or_else(|| refuse("the contest has no such field"))?;
+
         let field = &mut changed.fields[position];
         let FieldType::Text { values, .. } = &mut field.field_type else {
             return Err(refuse("the field has no choices"));
         };
+
         let names: Vec<String> = names.iter().map(|name| name.trim().to_owned()).collect();
         if names.len() < values.len() {
             return Err(refuse("expected a name for each choice"));
         }
+
         let old_names = std::mem::replace(values, names.clone());
         for (old, new) in old_names.iter().zip(&names).filter(|(old, new)| old != new) {
             let before = &self.fields[position];
@@ -67,6 +70,7 @@ impl Definition {
                     "`{new}` contains `;`, which separates the choices of a ballot"
                 )));
             }
+
             field
                 .renamed
                 .iter_mut()
@@ -76,6 +80,7 @@ impl Definition {
                 field.renamed.push((old.clone(), new.clone()));
             }
         }
+
         field
             .removed
             .retain(|removed| !names.iter().any(|name| is_same_text(name, removed)));
@@ -95,6 +100,7 @@ impl Definition {
                     "a removed text cannot be renamed, or be a new name; restore it first",
                 ));
             }
+
             let is_same =
                 |one: &str, other: &str| before.to_comparable(one) == before.to_comparable(other);
             if old == new {
@@ -103,6 +109,7 @@ impl Definition {
                     .retain(|(earlier, _)| !is_same(earlier, old));
                 return Ok(());
             }
+
             // Both rows get the new name, with all their earlier names.
             let merged = [old, new].map(|name| before.find_current_name(name).unwrap_or(name));
             for (_, current) in changed
@@ -112,6 +119,7 @@ impl Definition {
             {
                 new.clone_into(current);
             }
+
             for name in merged.into_iter().filter(|name| *name != new) {
                 if changed
                     .renamed
@@ -169,6 +177,7 @@ impl Definition {
         let position = self
             .field_position(field)
             .ok_or_else(|| refuse("the contest has no such field"))?;
+
         if self.fields[position].is_typed() {
             let text = check_typed(choice)?;
             return self.edit_typed_field(field, |before, changed| {
@@ -178,6 +187,7 @@ impl Definition {
                     .renamed
                     .extract_if(.., |(old, new)| is_text(old) || is_text(new));
                 let earlier: Vec<String> = pairs.map(|(old, _)| old).collect();
+
                 for item in earlier
                     .iter()
                     .map(String::as_str)
@@ -190,6 +200,7 @@ impl Definition {
                 Ok(())
             });
         }
+
         let listed = self.fields[position].find_choice(choice);
         let listed = listed.ok_or_else(|| refuse(&format!("`{choice}` is not a choice")))?;
         let field = &mut changed.fields[position];
@@ -199,6 +210,7 @@ impl Definition {
             }
             _ => return Err(refuse("the last choice cannot be removed")),
         }
+
         field.removed.push(listed.to_owned());
         changed.check_edit()
     }

@@ -144,6 +144,7 @@ impl<'d> BallotTable<'d> {
                 name.to_owned()
             }
         });
+
         join_cells(
             &own.iter()
                 .map(|name| (*name).to_owned())
@@ -162,6 +163,7 @@ impl<'d> BallotTable<'d> {
                     .format_text(row.get(*column).and_then(Value::as_str).unwrap_or_default()),
             );
         }
+
         for field in definition
             .fields
             .iter()

@@ -48,6 +48,7 @@ impl Forgetting {
             };
             pseudonyms.entry(name).or_insert(new);
         }
+
         let hidden = revisions
             .iter()
             .flat_map(|revision| &revision.hidden)
@@ -56,6 +57,7 @@ impl Forgetting {
         let (counted_fields, erased_fields) =
             hidden.partition(|name| revisions.iter().any(|revision| is_counted(revision, name)));
         let renames_judge = revisions.iter().any(|revision| revision.voters.is_jury);
+
         Self {
             pseudonyms,
             erased_fields,
@@ -160,6 +162,7 @@ impl Forgetting {
         let parts: Vec<&str> = key.split(KEY_SEPARATOR).collect();
         let ([order, tenant, id, voter], fields) = parts.split_first_chunk()?;
         let pseudonym = self.find_pseudonym(tenant, voter)?;
+
         let mut rewritten = vec![*order, *tenant, *id, pseudonym];
         for [name, value] in fields
             .as_chunks()

@@ -51,6 +51,7 @@ impl<'d> Generator<'d> {
         let has_band_fields = ["name", "album", "year"]
             .iter()
             .all(|name| definition.field_position(name).is_some());
+
         let mut ballot = Map::new();
         for field in &definition.fields {
             let is_omitted = (field.draw && self.random.one_in(BALLOTS_PER_DRAWN_FIELD))
@@ -61,6 +62,7 @@ impl<'d> Generator<'d> {
                 "year" if has_band_fields => Some(year.into()),
                 _ => None,
             };
+
             let value = known
                 .filter(|v| fits_field(field, v))
                 .unwrap_or_else(|| self.draw_value(field));
@@ -68,6 +70,7 @@ impl<'d> Generator<'d> {
                 ballot.insert(field.name.clone(), value);
             }
         }
+
         if definition.voters.required {
             ballot.insert(
                 "voter".to_owned(),

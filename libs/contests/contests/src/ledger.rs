@@ -69,6 +69,7 @@ pub(crate) fn list_value_counters(tally: &Tally) -> Vec<ValueCounter> {
         sign,
     };
     let [sum, highest] = [SUM_PREFIX, MAXIMUM_PREFIX].map(String::from);
+
     match tally.measure {
         Measure::Sum(_) if tally.is_sum_with_minimum() => vec![counter(&sum, 1)],
         Measure::Count | Measure::Sum(_) => vec![],

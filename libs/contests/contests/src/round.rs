@@ -111,11 +111,13 @@ mod tests {
             ["songs", "songs~2"]
         );
         assert_eq!(parse_log_name("songs~2"), Some(("songs", second)));
+
         let later = second.name_log(&crate::Edition::FIRST.next().qualify("songs"));
         assert_eq!(
             (parse_log_name(&later), strip_round(&later)),
             (Some(("songs_2", second)), "songs")
         );
+
         for name in [
             "songs~1",
             "songs~0",

@@ -138,6 +138,7 @@ impl StrikeState {
                 .map(|_| "; ballots that `retention` has removed cannot be changed");
             return Some(missing + expired.unwrap_or_default());
         }
+
         match (command.undo, self.counted, self.struck) {
             (false, counted, _) if counted > MAX_STRUCK_BALLOTS as u64 => Some(format!(
                 "cannot strike more than {MAX_STRUCK_BALLOTS} ballots; clear the contest, and cast the others again"
@@ -213,6 +214,7 @@ impl StrikeCommand {
             };
             values[per] = FieldValue::Text(listed.to_owned().into());
         }
+
         Ok(Ballot {
             id: None,
             voter: Some(self.name_target(definition)?),
@@ -228,6 +230,7 @@ impl StrikeCommand {
             .map(parse_voter)
             .transpose()?
             .flatten();
+
         match (voter, self.ballot.as_deref().map(str::trim)) {
             (None, Some(id)) if is_ballot_id(id) => Ok(id.into()),
             (None, Some(_)) => Err(BallotFault::new(

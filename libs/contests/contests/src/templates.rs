@@ -109,11 +109,13 @@ impl TemplateAnswers {
                 "judges and stars",
             ),
         ];
+
         if let Some((field, _, place)) = misplaced.into_iter().find(|(_, is_wrong, _)| *is_wrong) {
             return Err(vec![
                 Problem::error("contradiction", format!("only for {place}")).at(field),
             ]);
         }
+
         Definition::parse(&self.to_file(name))
             .map_err(|problems| problems.into_iter().map(name_answer).collect())
     }
@@ -172,6 +174,7 @@ impl TemplateAnswers {
                 format!("values: {}", json!(choices))
             }
         };
+
         let ignore_case = if self.is_first_edition {
             ""
         } else {
@@ -182,6 +185,7 @@ impl TemplateAnswers {
         } else {
             "votes"
         };
+
         let mut lines = vec![
             format!(
                 "name: {}\ntitle: {}\nkind: {kind}\nfields:",
@@ -190,6 +194,7 @@ impl TemplateAnswers {
             ),
             format!("  {CHOICE_FIELD}: {{type: string, {limits}{ignore_case}}}"),
         ];
+
         let rating = match self.template {
             Template::OneChoice
             | Template::SeveralChoices
@@ -199,6 +204,7 @@ impl TemplateAnswers {
             Template::Judges => Some(("score", "{type: decimal, decimals: 1, min: 0, max: 10}")),
         };
         lines.extend(rating.map(|(field, limits)| format!("  {field}: {limits}")));
+
         let mut voters = "ignore_case: true".to_owned();
         if rating.is_some() && self.voters != Some(VoterProof::Anyone) {
             voters += ", per: choice";
@@ -210,6 +216,7 @@ impl TemplateAnswers {
             voters += ", corrections: true, jury: true";
             voters.extend(self.judges.map(|judges| format!(", judges: {judges}")));
         }
+
         let drop_extremes = if self.drop_extremes {
             ", drop_extremes: true"
         } else {
@@ -227,6 +234,7 @@ impl TemplateAnswers {
         if self.template == Template::Stars && !self.is_first_edition {
             lines.push("  stars: {title: Stars given, by: [stars]}".to_owned());
         }
+
         let reveal = if self.reveal == Some(false) {
             ""
         } else {

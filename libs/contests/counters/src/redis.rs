@@ -233,16 +233,19 @@ impl CounterStore for RedisCounterStore {
                 if new.is_empty() {
                     return Ok::<_, Error>(is_new);
                 }
+
                 let selected = Vec::from_iter(new.iter().map(|at| &entries[*at]));
                 let known = self.try_to_apply(set, &selected).await?;
                 if known.is_empty() {
                     return Ok(is_new);
                 }
+
                 for position in known {
                     is_new[new[position - 1]] = false;
                 }
             }
         };
+
         self.run_operation("tally_apply", apply).await
     }
 

@@ -183,6 +183,7 @@ fn list_warnings(ranking: &Ranking, texts: &Texts) -> Vec<String> {
                 .replace("{total}", &total.to_string()),
         );
     }
+
     for (text, count) in [
         (&texts.left_out, gaps.left_out),
         (&texts.other_limit, gaps.other_limit),
@@ -191,6 +192,7 @@ fn list_warnings(ranking: &Ranking, texts: &Texts) -> Vec<String> {
             warnings.push(text.replace("{count}", &count.to_string()));
         }
     }
+
     if ranking.others.is_some() || gaps.has_cut_ties {
         warnings.push(texts.cut_rows.clone());
     }
@@ -216,6 +218,7 @@ fn count_whole(definition: &Definition, standings: &Standings, ranking: &Ranking
             0.0
         };
     }
+
     ranking
         .rows
         .iter()

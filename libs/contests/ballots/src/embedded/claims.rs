@@ -57,6 +57,7 @@ pub(super) fn claim_place(
     let mut count_places = |name: &str| -> rusqlite::Result<(i64, i64)> {
         select.query_row(params![contest, name, limit.period], |row| row.try_into())
     };
+
     // Not always equal to `taken`, because a ballot with an unusual spelling may find more places than later ones do.
     let (mut taken, next) = count_places(&voter.name)?;
     for other in &voter.others {
@@ -65,6 +66,7 @@ pub(super) fn claim_place(
     if taken >= i64::from(limit.max) {
         return Ok(false);
     }
+
     tx.prepare_cached("INSERT INTO claim (contest, voter, period, place) VALUES (?1, ?2, ?3, ?4)")?
         .execute(params![contest, voter.name, limit.period, next])?;
     Ok(true)

@@ -184,11 +184,13 @@ fn choose_places(taken: &HashMap<String, Places>, pending: Vec<Claim>) -> ClaimR
     let mut last_chosen: HashMap<String, usize> = HashMap::new();
     let none = Places::new();
     let mut round = ClaimRound::default();
+
     for claim in pending {
         let taken = taken.get(&claim.voter_key).unwrap_or(&none);
         if taken.values().any(|ballot| *ballot == claim.ballot) {
             continue;
         }
+
         let next = last_chosen.get(&claim.voter_key).map_or(0, |last| last + 1);
         let max = usize::try_from(claim.limit.max).unwrap_or(usize::MAX);
         match (next..max).find(|place| !taken.contains_key(place)) {

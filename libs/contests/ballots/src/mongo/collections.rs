@@ -46,6 +46,7 @@ impl Collections {
         let database =
             Client::with_options(options.clone())?.database(name.unwrap_or(DEFAULT_DATABASE));
         let collection = |name| TimedCollection::open(&database, name);
+
         Ok(Self {
             batches: collection("batches"),
             ids: collection("ids"),

@@ -24,6 +24,7 @@ impl MongoBallots {
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let parsed = ClientOptions::parse(url).await;
         let mut options = parsed.map_err(|error| ConnectError::from_parser(&error))?;
+
         options.app_name = Some("marea".to_owned());
         options.server_selection_timeout = Some(SELECTION_TIMEOUT);
         options.connect_timeout = Some(CONNECT_TIMEOUT);
@@ -33,11 +34,13 @@ impl MongoBallots {
             .journal = Some(true);
         options.read_concern = Some(ReadConcern::majority());
         options.selection_criteria = Some(ReadPreference::Primary.into());
+
         // Zero means no limit.
         options.max_pool_size = match options.max_pool_size {
             Some(0) => Some(0),
             size => Some(size.unwrap_or(DEFAULT_CONNECTIONS) + READ_CONNECTIONS),
         };
+
         let store = Store {
             first_collections: Collections::open(&options).map_err(|_| ConnectError::Url)?,
             options,
@@ -49,6 +52,7 @@ impl MongoBallots {
             receipts: super::receipts::Questions::default(),
             audits: ReadPermits::default(),
         };
+
         // First, because some indexes cannot be created in a wrongly sharded collection.
         sharding::check_sharding(&store.database).await?;
         Box::pin(upgrade::prepare_database(&store)).await?;

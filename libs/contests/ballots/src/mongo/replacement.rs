@@ -72,10 +72,12 @@ impl Store {
         if find.await?.is_some() {
             return Ok(true);
         }
+
         if !erasure::is_deleted(self, contest).await? {
             self.note_missing_witness(memory).await?;
             return Ok(false);
         }
+
         // The registrations may have lost their witness.
         *memory.last_written.lock() = None;
         memory.contests.lock().clear();

@@ -24,12 +24,14 @@ pub(super) async fn check_sharding(database: &Database) -> Result<(), ConnectErr
     if hello.get_str("msg").ok() != Some("isdbgrid") {
         return Ok(());
     }
+
     let names = SHARDABLE.iter().chain(&UNSHARDABLE);
     let names = Vec::from_iter(names.map(|name| format!("{}.{name}", database.name())));
     let config = database
         .client()
         .database("config")
         .collection("collections");
+
     let found = async {
         let rows = config.find(doc! { "_id": { "$in": names } }).await?;
         rows.try_collect::<Vec<Document>>().await
@@ -43,6 +45,7 @@ pub(super) async fn check_sharding(database: &Database) -> Result<(), ConnectErr
             )),
             _ => error.into(),
         })?;
+
     check_collections(database.name(), &found).map_err(ConnectError::Sharding)
 }
 
@@ -54,11 +57,13 @@ fn check_collections(database: &str, collections: &[Document]) -> Result<(), Str
         if is_set("unsplittable") || is_set("dropped") {
             continue;
         }
+
         let namespace = collection.get_str("_id").unwrap_or_default();
         let name = namespace
             .strip_prefix(&format!("{database}."))
             .unwrap_or(namespace);
         let key = collection.get_document("key").cloned().unwrap_or_default();
+
         if UNSHARDABLE.contains(&name) {
             return Err(format!(
                 "`{namespace}` is sharded and must not be, because it has a second unique key; stop tally and run \

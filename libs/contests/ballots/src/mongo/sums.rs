@@ -253,6 +253,7 @@ async fn sum_all_entries(
             cache.store(contest, producer, &sums);
             continue;
         }
+
         let rest = sum_range(store, contest, producer, end, None).await?;
         let all = sums.add_later(&range).add_later(&rest);
         if all.has_no_gaps() {
@@ -301,6 +302,7 @@ async fn sum_range(
             "dead": sum("dead"),
         } },
     ];
+
     let mut rows = store.ledger.aggregate(steps).await?;
     match rows.try_next().await? {
         Some(row) => ProducerSums::from_document(&row),

@@ -22,6 +22,7 @@ impl KeyRegistry for MongoBallots {
     ) -> Result<Vec<KeyDigest>, Error> {
         let name = &format!("{contest}/{tally}");
         let keys = &keys[..keys.len().min(MAX_DOCUMENT_KEYS)];
+
         let work = async {
             if let [first, further @ ..] = keys {
                 // The field `key` is unique.
@@ -35,6 +36,7 @@ impl KeyRegistry for MongoBallots {
             }
             list_keys_from(&self.0, name, from).await
         };
+
         self.run_operation("places", work).await
     }
 

@@ -103,6 +103,7 @@ impl Definition {
                 Err(BallotError::Json(error)) => Err(error.into()),
             };
         }
+
         let mut deserializer = serde_json::Deserializer::from_slice(json);
         let mut array = ArrayReader {
             element: BallotReader {
@@ -113,6 +114,7 @@ impl Definition {
             max,
             has_too_many: false,
         };
+
         let parsed = (&mut deserializer).deserialize_seq(&mut array);
         match parsed.and_then(|ballots| deserializer.end().map(|()| ballots)) {
             Ok(ballots) => Ok(ballots),
@@ -134,6 +136,7 @@ impl Definition {
         if elements.len() > max {
             return Err(BodyError::TooMany { max });
         }
+
         let mut ballots = Vec::with_capacity(elements.len());
         let mut fault_count = 0;
         for &json in elements {
@@ -149,6 +152,7 @@ impl Definition {
                     vec![BallotFault::new("", "invalid_json", message)]
                 }
             });
+
             fault_count += ballot.as_ref().map_or_else(Vec::len, |_| 0);
             ballots.push(ballot);
         }
@@ -164,6 +168,7 @@ fn split_array(json: &[u8], max: usize) -> Option<Vec<&[u8]>> {
     let mut elements = Vec::new();
     let mut quoted = false;
     let mut escaped = false;
+
     for (at, byte) in json.iter().enumerate() {
         match byte {
             _ if escaped => escaped = false,

@@ -24,6 +24,7 @@ impl Definition {
             if !field.draw || *value != FieldValue::Missing {
                 continue;
             }
+
             let field_name = several.then_some(field.name.as_str());
             let drawn = draw_number(key, &[&self.name, tenant, &id.to_string()], field_name);
             let values = field.field_type.values();

@@ -131,16 +131,19 @@ fn fit_text<'a>(
     if field.max_choices.is_some() {
         return join_choices(field, &join_short_lines(text)).map(Cow::Owned);
     }
+
     let Err(fault) = check_text(field, &text) else {
         return Ok(text);
     };
     if text.len() > MAX_TEXT_BYTES {
         return Err(fault);
     }
+
     let line = join_lines(text);
     if let Some(listed) = field.guess_choice(&line) {
         return Ok(listed.to_owned().into());
     }
+
     let may_shrink = line.len() <= MAX_SPELLING_BYTES * max_length;
     let fitting = if may_shrink && line.chars().count() > max_length {
         normalized(&line).into_owned()

@@ -64,6 +64,7 @@ fn after_a_hundred_faults_an_array_gives_one_per_ballot_and_still_finds_valid_on
 fn long_texts_are_refused_by_their_length() {
     let poll = create_poll();
     let zeros = "0".repeat(400);
+
     for (ballot, expected) in [
         (json!({"day": "Mon", "hours": zeros}), &[][..]),
         (

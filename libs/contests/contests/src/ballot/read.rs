@@ -180,8 +180,10 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
         let Some(field) = self.definition.fields.get(i) else {
             return Ok(());
         };
+
         let scalar = map.next_value_seed(ScalarReader)?;
         self.mark_present(1 << i, &field.name);
+
         match check_scalar(field, scalar) {
             Ok(value) => {
                 if let Some(slot) = self.ballot.values.get_mut(i) {
@@ -265,12 +267,14 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
                 self.add_fault(check::missing_fault(&field.name));
             }
         }
+
         if self.ballot.voter.is_none() {
             self.ballot.voter = voter.map(Cow::Borrowed);
         }
         if definition.voters.required && self.ballot.voter.is_none() {
             self.add_fault(check::missing_fault("voter"));
         }
+
         if self.faults.is_empty() {
             Ok(self.ballot)
         } else {

@@ -32,6 +32,7 @@ impl Definition {
                 Err(fault) => faults.push(fault),
             }
         }
+
         if !id.is_empty() && !is_ballot_id(id) {
             // Over HTTP, the code of this fault is `not_an_id`.
             faults.push(BallotFault::new(
@@ -40,6 +41,7 @@ impl Definition {
                 "expected 1 to 64 printable ASCII characters without spaces",
             ));
         }
+
         let voter = super::parse_voter(voter).unwrap_or_else(|fault| {
             faults.push(fault);
             None
@@ -47,6 +49,7 @@ impl Definition {
         if self.voters.required && voter.is_none() && !faults.iter().any(|f| f.field == "voter") {
             faults.push(check::missing_fault("voter"));
         }
+
         if !faults.is_empty() {
             return Err(faults);
         }

@@ -43,11 +43,13 @@ impl Definition {
         let mut faults: Vec<_> = values
             .filter_map(|(field, value)| find_value_fault(field, value))
             .collect();
+
         match ballot.voter.map_or(Ok(None), parse_voter) {
             Err(fault) => faults.push(fault),
             Ok(None) if self.voters.required => faults.push(missing_fault("voter")),
             Ok(_) => {}
         }
+
         if faults.is_empty() {
             Ok(())
         } else {

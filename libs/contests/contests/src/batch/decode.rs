@@ -64,9 +64,11 @@ impl<'a> Batch<'a> {
             ballots: Vec::new(),
             values: Vec::new(),
         };
+
         if batch.header.ballots as usize > cursor.0.len() {
             return Err(DecodeError::Count);
         }
+
         // Each value takes at least one byte.
         let max_ballots = cursor.0.len() / batch.header.fields.len().max(1);
         batch
@@ -75,6 +77,7 @@ impl<'a> Batch<'a> {
         batch
             .values
             .reserve_exact(batch.ballots.capacity() * batch.header.fields.len());
+
         while !cursor.0.is_empty() {
             batch.read_segment(&mut cursor)?;
         }
@@ -96,9 +99,11 @@ impl<'a> Batch<'a> {
             };
             return self.read_ballot(cursor, tenant, flags & !SINGLE, BallotId::Request(request));
         }
+
         if flags != 0 {
             return Err(DecodeError::Invalid("segment"));
         }
+
         let request = cursor.read_uuid()?;
         let mut next = 0_u32;
         for _ in 0..cursor.read_number()? {
@@ -124,6 +129,7 @@ impl<'a> Batch<'a> {
         if self.ballots.len() == self.header.ballots as usize {
             return Err(DecodeError::Count);
         }
+
         let id = if flags & OWN_ID == 0 {
             id
         } else {
@@ -134,10 +140,12 @@ impl<'a> Batch<'a> {
         } else {
             Some(cursor.read_text()?)
         };
+
         let first_value = self.values.len();
         for field in &self.header.fields {
             self.values.push(read_value(cursor, field.integer)?);
         }
+
         self.ballots.push(DecodedBallot {
             tenant,
             id,
@@ -176,10 +184,12 @@ fn read_header(cursor: &mut Cursor<'_>) -> Result<BatchHeader, DecodeError> {
     if version != VERSION {
         return Err(DecodeError::Version(version));
     }
+
     let flags = cursor.read_byte()?;
     if flags & !(SCORES | LAST) != 0 {
         return Err(DecodeError::Invalid("flags"));
     }
+
     Ok(BatchHeader {
         batch: cursor.read_uuid()?,
         producer: cursor.read_uuid()?,

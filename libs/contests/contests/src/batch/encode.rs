@@ -35,9 +35,11 @@ impl BatchHeader {
             0
         };
         out.extend_from_slice(&[VERSION, scores | if self.last { LAST } else { 0 }]);
+
         out.extend_from_slice(self.batch.as_bytes());
         out.extend_from_slice(self.producer.as_bytes());
         out.extend_from_slice(&self.revision.0.to_be_bytes());
+
         for number in [
             UNUSED_NUMBER,
             self.number,
@@ -47,15 +49,18 @@ impl BatchHeader {
         ] {
             put_number(&mut out, number);
         }
+
         put_number(&mut out, to_milliseconds(self.time));
         put_text(&mut out, &self.contest);
         put_number(&mut out, self.words.len() as u64);
         self.words.iter().for_each(|word| put_text(&mut out, word));
+
         put_number(&mut out, self.fields.len() as u64);
         for field in &self.fields {
             out.push(field.integer.into());
             put_text(&mut out, &field.name);
         }
+
         out.extend_from_slice(segments);
         out
     }
@@ -162,9 +167,11 @@ impl<'a> Batch<'a> {
             .filter_map(|p| self.ballots.get(*p))
             .collect();
         let ballots = u32::try_from(chosen.len()).expect("a body has fewer bytes than that");
+
         let first = positions.first().copied().unwrap_or_default();
         let batch = Uuid::new_v5(&self.header.batch, format!("dead {first}").as_bytes());
         let segments = self.encode_singly(chosen, |_, _| {});
+
         let cumulative = ballots.into();
         let header = BatchHeader {
             batch,
@@ -201,6 +208,7 @@ impl<'a> Batch<'a> {
                     (Uuid::nil(), Some(decoded.id.to_string().into()))
                 }
             };
+
             let mut ballot = Ballot {
                 id,
                 voter: decoded.voter.map(Into::into),

@@ -52,6 +52,7 @@ impl RankingGaps {
                 "earlier ballots are still being counted: {done} of {total}"
             ));
         }
+
         if self.left_out > 0 {
             sentences.push(format!(
                 "{} left out: a field of this ranking was missing or hidden then, or `retention` has deleted the ballots",
@@ -65,6 +66,7 @@ impl RankingGaps {
                 "{ballots} left out of the current limit per voter, and counted as before"
             ));
         }
+
         if self.has_cut_ties {
             sentences.push("`max_keys` has cut a ranking that this one depends on".to_owned());
         }

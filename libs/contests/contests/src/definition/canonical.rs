@@ -211,6 +211,7 @@ pub(super) fn to_json(definition: &Definition) -> String {
             .as_ref()
             .and_then(|zone| zone.iana_name()),
     };
+
     serde_json::to_string(&document).expect("a definition has text keys only")
 }
 
@@ -250,6 +251,7 @@ fn field_json(field: &BallotField) -> FieldJson<'_> {
             )
         }
     };
+
     let renamed = OrderedMap(
         field
             .renamed
@@ -257,6 +259,7 @@ fn field_json(field: &BallotField) -> FieldJson<'_> {
             .map(|(old, new)| (old.as_str(), new.as_str()))
             .collect(),
     );
+
     FieldJson {
         r#type,
         title: field.title.as_deref(),

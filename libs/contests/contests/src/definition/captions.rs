@@ -160,6 +160,7 @@ impl Definition {
             Measure::Average(field) => format!("Average {}", name(field)),
             Measure::Best(field) => format!("Best {}", name(field)),
         };
+
         for (position, field) in tally.by.iter().enumerate() {
             phrase += &format!(
                 " {} {}",
@@ -167,6 +168,7 @@ impl Definition {
                 name(*field)
             );
         }
+
         for (position, Condition { field, value }) in tally.conditions.iter().enumerate() {
             let value = match value {
                 ExpectedValue::Text(text) => text.clone(),

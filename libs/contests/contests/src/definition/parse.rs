@@ -203,12 +203,14 @@ fn read_name<'n>(reader: &mut Reader, map: &YamlMap<'n>, origin: Origin) -> Opti
             "the contest's name, equal to the file name without .yaml",
         );
     };
+
     let name = reader.text(at)?;
     if !is_contest_name(name) {
         let message = "expected 1 to 40 lower case letters, digits and inner hyphens";
         reader.report_problem(at, "not_a_name", message);
         return None;
     }
+
     if origin == Origin::File && name == RESERVED_NAME {
         reader.report_problem(
             at,

@@ -34,6 +34,7 @@ impl TypedTexts {
                 ..Self::default()
             };
         }
+
         let names = field
             .renamed
             .iter()

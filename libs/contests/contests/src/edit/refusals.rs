@@ -54,6 +54,7 @@ impl Definition {
             if is_ranked {
                 continue;
             }
+
             if self.shows_field(name) || (name == "voter" && !self.is_hidden(name)) {
                 let message = format!(
                     "the log would show the `{name}` of earlier ballots, which was hidden when they were cast; keep it \

@@ -65,6 +65,7 @@ pub(super) fn make_invalid(
         .expect("below their number");
     let name = field.name.clone();
     let integer = matches!(field.field_type, FieldType::Integer { .. });
+
     let value: Value = match (random.below(9), integer, &field.field_type) {
         (0, ..) => return GeneratedLine::Broken(b"{\"name\": \"half a bal".to_vec()),
         (1, ..) => return GeneratedLine::Broken(b"{\"name\": \"\\ud800\"}".to_vec()),
@@ -83,6 +84,7 @@ pub(super) fn make_invalid(
         (7, ..) => serde_json::json!({ "$ne": name }),
         _ => serde_json::json!([name]),
     };
+
     ballot.insert(name, value);
     GeneratedLine::Refused(ballot)
 }

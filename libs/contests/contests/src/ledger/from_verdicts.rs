@@ -54,6 +54,7 @@ impl LedgerEntry {
         let count =
             |wanted: BallotVerdict| verdicts.iter().filter(|v| **v == wanted).count() as u64;
         let conflicting = count(BallotVerdict::Conflicting);
+
         Self {
             batch: header.batch,
             contest: header.contest.clone(),
@@ -88,12 +89,14 @@ fn count_tallies(
         .filter(|(_, verdict)| **verdict == BallotVerdict::Counted);
     let ballots = logged.filter(|(ballot, _)| Ruling::of_tenant(ballot.tenant).is_none());
     let counted: Vec<_> = ballots.map(|(ballot, _)| batch.values(ballot)).collect();
+
     let amount = BatchRuling::list(batch, verdicts).len() as i64;
     let rulings = (amount > 0).then(|| Increment {
         tally: RULING_COUNT.to_owned(),
         key: String::new(),
         amount,
     });
+
     definition
         .tallies
         .iter()

@@ -130,12 +130,14 @@ impl<'c> BallotVersion<'c> {
         let order = parts.next()?;
         let id = (parts.next()?, parts.next()?);
         let voter = parts.next()?;
+
         let mut values = vec![FieldValue::Missing; definition.fields.len()];
         let mut withheld = Vec::new();
         while let Some((name, text)) = parts.next().zip(parts.next()) {
             if name == WITHHELD {
                 withheld.extend(definition.field_position(text));
             }
+
             let Some(position) = definition.field_position(name) else {
                 continue;
             };
@@ -147,6 +149,7 @@ impl<'c> BallotVersion<'c> {
                 FieldType::Text { .. } => FieldValue::Text(field.rename_choices(text).into()),
             };
         }
+
         Some(Self {
             order,
             id,

@@ -129,6 +129,7 @@ impl HistoryRecorder {
             .iter()
             .filter(|row| row.place.is_some() && !row.is_only_listed);
         let rows = placed.filter_map(|row| Some((&row.key, row.value.as_ref()?)));
+
         let mut values = Vec::new();
         self.keys.clear();
         for (key, value) in rows.take(MAX_HISTORY_ROWS) {
@@ -139,6 +140,7 @@ impl HistoryRecorder {
             self.keys.push(key.clone());
             self.decimals = value.decimals;
         }
+
         self.push(Sample {
             time,
             counted,
@@ -223,11 +225,13 @@ impl HistoryRecorder {
                 }
             })
             .collect();
+
         let (rows, decimal_rows) = if self.decimals == 0 {
             (rows, vec![])
         } else {
             (vec![], rows)
         };
+
         Some(StandingsHistory {
             per_second,
             times: self

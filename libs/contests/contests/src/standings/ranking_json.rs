@@ -228,6 +228,7 @@ impl TryFrom<ValueJson> for RowValue {
                 .and_then(|number| decimal::from_float(number, decimals)),
         };
         let units = units.ok_or("the value of a row does not have the stated decimals")?;
+
         Ok(Self {
             units,
             decimals: decimals.unwrap_or(0),

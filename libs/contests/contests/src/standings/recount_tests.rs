@@ -90,6 +90,7 @@ fn generate_act() -> impl Strategy<Value = Act> {
         prop::bool::weighted(0.3),
         0..12_u8,
     );
+
     prop_oneof![
         6 => prop::collection::vec(ballot, 1..6).prop_map(Act::Cast),
         5 => rule.prop_map(|(undo, is_voter, number)| Act::Rule { undo, is_voter, number: number % if is_voter { 4 } else { 12 } }),
@@ -110,6 +111,7 @@ fn define(has_corrections: bool) -> Definition {
          points: {{type: integer, min: -3, max: 3, optional: true}}, \
          order: {{type: string, values: {SONGS:?}, ranked: true, optional: true}}}}"
     );
+
     let rules = TALLIES
         .iter()
         .filter(|rule| !(has_corrections && rule.is_daily));
@@ -119,6 +121,7 @@ fn define(has_corrections: bool) -> Definition {
     } else {
         ""
     };
+
     let file = format!(
         "name: c\ntitle: C\nkind: scores\ntime_zone: Europe/Madrid\nfields: {fields}\ntallies: {{{}}}\n{voters}",
         tallies.join(", ")
@@ -249,6 +252,7 @@ impl Stores {
             StrikeTarget::Voter(voter) => ballot.voter.as_deref() == Some(voter),
             StrikeTarget::Ballot(id) => ballot.id.as_deref() == Some(id),
         });
+
         let mut increments = Vec::new();
         for (position, ballot) in targets {
             let entry = &self.ledger[*position];
@@ -257,6 +261,7 @@ impl Stores {
                 .clone()
                 .position(|(_, other)| other.id == ballot.id)
                 .unwrap();
+
             let all = own.map(|(_, ballot)| ballot.values.clone());
             let name = name_ballot(entry.batch, "", ballot.id.as_deref().unwrap());
             let mut batch =
@@ -331,6 +336,7 @@ impl Stores {
                 self.definition.restore_text("text", Some(text)).unwrap()
             }
         };
+
         assert_eq!(changed.find_redefined_tally(&self.definition), None);
         self.definition = changed;
     }
@@ -346,6 +352,7 @@ impl Stores {
                 points.map(FieldValue::Integer),
                 (!joined.is_empty()).then(|| FieldValue::Text(joined.into())),
             ];
+
             batch.push(Ballot {
                 id: Some(format!("b{}", model.log.len()).into()),
                 voter: Some(format!("v{voter}").into()),
@@ -353,6 +360,7 @@ impl Stores {
                     .map(|value| value.unwrap_or(FieldValue::Missing))
                     .into(),
             });
+
             model.log.push(Logged {
                 voter,
                 text,
@@ -363,6 +371,7 @@ impl Stores {
                 is_struck: false,
             });
         }
+
         self.log.extend(
             batch
                 .iter()
@@ -388,6 +397,7 @@ fn read_pages(select: impl Fn(StandingsFilter<'_>) -> Standings, tally: &str) ->
             .tallies
             .remove(tally)
             .unwrap();
+
         let is_last = page.count_later_rows() == 0;
         rows.extend(page.rows);
         if is_last {

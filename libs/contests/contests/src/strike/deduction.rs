@@ -179,6 +179,7 @@ impl Counts {
     pub fn plan_search(&self) -> BestValueSearch {
         let mut effects = self.list_effects();
         effects.retain(|effect| effect.counter.starts_with(MAXIMUM_PREFIX));
+
         let counters = effects
             .iter()
             .filter(|effect| {
@@ -188,6 +189,7 @@ impl Counts {
             })
             .map(|effect| (effect.counter.clone(), BTreeSet::new()));
         let mut wanted: BTreeMap<_, _> = counters.collect();
+
         for Effect { batch, counter, .. } in effects {
             wanted
                 .entry(counter)
@@ -216,6 +218,7 @@ impl Counts {
             .list_effects()
             .into_iter()
             .partition(|effect| effect.counter.starts_with(MAXIMUM_PREFIX));
+
         let next_best = search
             .filter(|search| !search.is_needless())
             .map(|search| self.find_next_best(search, &highest))
@@ -226,6 +229,7 @@ impl Counts {
                 None => self.counters.remove(&counter),
             }
         }
+
         for Effect {
             counter, amount, ..
         } in &added
@@ -234,6 +238,7 @@ impl Counts {
                 self.counters.add(counter, -amount);
             }
         }
+
         for Effect { counter, .. } in &added {
             if self.is_empty(counter) {
                 self.counters.remove(counter);
@@ -264,6 +269,7 @@ impl Counts {
                 .entry((*batch, *amount, counter))
                 .or_default() += 1;
         }
+
         let mut best = search.found.clone();
         for (key, ballots) in list_counters(&self.counters, BATCH_VALUES) {
             let mut parts = key.splitn(3, KEY_SEPARATOR);
@@ -272,6 +278,7 @@ impl Counts {
             let (Some(batch), Some(value), Some(counter)) = (batch, value, parts.next()) else {
                 continue;
             };
+
             if ballots
                 > struck_ballots
                     .get(&(batch, value, counter))

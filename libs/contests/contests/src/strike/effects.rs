@@ -126,6 +126,7 @@ impl<'a> CountedBatch<'a> {
             .iter()
             .map(|one| normalized(&one.counter_name()).into_owned())
             .collect();
+
         let mut frequencies = BTreeMap::<(String, i64), i64>::new();
         let added = ballots
             .iter()
@@ -136,6 +137,7 @@ impl<'a> CountedBatch<'a> {
                 .entry((increment.counter_name(), increment.amount))
                 .or_default() += 1;
         }
+
         let mut values = BTreeMap::<String, Vec<Increment>>::new();
         for ((counter, value), amount) in frequencies {
             let key = format!(
@@ -148,6 +150,7 @@ impl<'a> CountedBatch<'a> {
                 amount,
             });
         }
+
         Self {
             definition,
             counters,
@@ -177,6 +180,7 @@ impl<'a> CountedBatch<'a> {
                 amounts.extend(self.counters.get(sum).map(|sum| (sum.clone(), 0)));
             }
         }
+
         let mut effects = Vec::new();
         for (counter, amount) in amounts {
             effects.extend(self.values.remove(&counter).unwrap_or_default());

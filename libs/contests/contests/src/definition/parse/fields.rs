@@ -82,6 +82,7 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
             format!("`{name}` is part of every ballot; choose another name"),
         );
     }
+
     let map = reader.map(at, &KEYS)?;
     let title = map.get("title").and_then(|at| parse_title(reader, at));
     let field_type = read_type(reader, &map);
@@ -93,6 +94,7 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
         .get("draw")
         .and_then(|at| reader.bool(at))
         .unwrap_or_default();
+
     let (
         field_type,
         Units {
@@ -100,6 +102,7 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
             is_duration,
         },
     ) = field_type?;
+
     if draw && let Some(at) = map.get("draw") {
         if field_type.values().is_empty() {
             reader.report_problem(
@@ -116,6 +119,7 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
             );
         }
     }
+
     let rounds = map
         .get("round")
         .and_then(|at| reader.bool(at))
@@ -125,11 +129,13 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
     {
         reader.report_problem(at, "contradiction", "only a `decimal` can be rounded");
     }
+
     let (max_choices, is_ranked) = read_choices(reader, &map, field_type.values());
     let removed = map
         .get("removed")
         .map(|at| read_removed(reader, at, field_type.values()))
         .unwrap_or_default();
+
     let mut field = BallotField {
         unit: unit::read_unit(reader, &map, &field_type, is_duration),
         name: name.to_owned(),
@@ -151,6 +157,7 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
         has_plain_quotes: false,
         typed: TypedTexts::default(),
     };
+
     if let Some(at) = map.get("renamed") {
         field.renamed = if field.is_typed() {
             read_renamed_texts(reader, at, &field)
@@ -218,6 +225,7 @@ fn check_choices(reader: &mut Reader, at: &YamlValue<'_>, values: &[String], lim
         .map(|value| value.chars().count() + 1)
         .collect();
     lengths.sort_unstable_by(|one, other| other.cmp(one));
+
     if values.is_empty() {
         reader.report_problem(
             at,
@@ -286,6 +294,7 @@ fn read_renamed_texts(
     let Some(map) = reader.open_map(at) else {
         return vec![];
     };
+
     if map.len() > MAX_EDITED_TEXTS {
         reader.report_problem(
             at,
@@ -294,6 +303,7 @@ fn read_renamed_texts(
         );
         return vec![];
     }
+
     let mut renamed = Vec::new();
     let mut new_names = HashMap::new();
     for (old, at) in map.iter() {
@@ -304,6 +314,7 @@ fn read_renamed_texts(
             );
             reader.report_problem(at, "not_a_value", message);
         }
+
         for name in [old, new] {
             let known = *new_names.entry(field.to_comparable(name)).or_insert(new);
             if known != new {
@@ -340,9 +351,11 @@ fn read_type(reader: &mut Reader, map: &YamlMap<'_>) -> Option<(FieldType, Units
         "removed",
         "ignore_case",
     ];
+
     let Some(at) = map.get("type") else {
         return reader.report_missing(map, "type", TYPES);
     };
+
     let whole = Units::default();
     let (field_type, units, disallowed) = match reader.text(at)? {
         "string" => (
@@ -383,6 +396,7 @@ fn read_type(reader: &mut Reader, map: &YamlMap<'_>) -> Option<(FieldType, Units
             return None;
         }
     };
+
     for at in disallowed.iter().filter_map(|key| map.get(key)) {
         reader.report_problem(at, "contradiction", "not allowed for a field of this type");
     }
@@ -408,8 +422,10 @@ fn read_number_type(reader: &mut Reader, map: &YamlMap<'_>, units: Units) -> Opt
             MAX_INTEGER
         },
     );
+
     let min = min?;
     let max = max?;
+
     if max < min
         && let Some(at) = map.get("max")
     {

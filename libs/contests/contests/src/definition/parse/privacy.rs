@@ -12,6 +12,7 @@ pub(super) fn read_hidden_names(
     let Some(items) = map.get("hidden").and_then(|at| reader.list(at)) else {
         return vec![];
     };
+
     let mut hidden = Vec::new();
     for at in &items {
         let Some(name) = reader.text(at) else {
@@ -30,6 +31,7 @@ pub(super) fn read_hidden_names(
             hidden.push(name.to_owned());
         }
     }
+
     hidden.sort();
     hidden
 }

@@ -40,6 +40,7 @@ pub(super) fn read_routes(
             queues = read_queue_rules(reader, at, fields, &by);
         }
     }
+
     let mut count = 1_usize;
     for field in by.iter().filter_map(|position| fields.get(*position)) {
         count = count.saturating_mul(field.field_type.values().len());
@@ -54,6 +55,7 @@ pub(super) fn read_routes(
         );
         return Routes::default();
     }
+
     let lanes = list_lanes(fields, &by, &queues, &format!("{kind}.{name}"), kind);
     if lanes.iter().any(|lane| lane.key.len() > MAX_KEY_BYTES)
         && let Some(at) = at
@@ -79,6 +81,7 @@ fn read_route_fields(
             let message = "expected a field whose `values` have only letters, digits, - and _, as parts of the routing key";
             reader.report_problem(at, "not_a_route", format!("`{}`: {message}", field.name));
         }
+
         if field.max_choices.is_some() {
             reader.report_problem(
                 at,
@@ -89,6 +92,7 @@ fn read_route_fields(
                 ),
             );
         }
+
         if field.optional {
             reader.report_problem(
                 at,
@@ -139,6 +143,7 @@ fn read_queue_rule(
     let Some(name) = map.get("queue") else {
         return reader.report_missing(&map, "queue", "the queue group's name");
     };
+
     let group = reader.text(name)?;
     if !is_contest_name(group) {
         reader.report_problem(
@@ -147,6 +152,7 @@ fn read_queue_rule(
             "expected 1 to 40 lower case letters, digits and inner hyphens",
         );
     }
+
     let conditions = map
         .get("where")
         .map(|at| read_conditions(reader, at, fields))
@@ -162,6 +168,7 @@ fn read_queue_rule(
             "expected only fields that `routes.by` lists",
         );
     }
+
     Some(QueueRule {
         group: group.to_owned(),
         conditions,
@@ -187,6 +194,7 @@ fn list_lanes(
         }
         combinations = longer;
     }
+
     combinations
         .iter()
         .map(|words| make_lane(words, by, queues, prefix, kind))

@@ -55,6 +55,7 @@ pub(super) fn read_tallies(
     let Some(map) = reader.open_map(at) else {
         return vec![];
     };
+
     if map.is_empty() || map.len() > MAX_TALLIES {
         reader.report_problem(
             at,
@@ -62,10 +63,12 @@ pub(super) fn read_tallies(
             format!("expected 1 to {MAX_TALLIES} tallies"),
         );
     }
+
     let read = map
         .iter()
         .filter_map(|(name, at)| read_tally(reader, name, at, fields, contest));
     let (mut tallies, maps): (Vec<Tally>, Vec<YamlMap<'_>>) = read.unzip();
+
     for (own, map) in maps.iter().enumerate() {
         if tallies[own].is_combined() {
             tallies[own].by = find_combined_key(reader, map, &tallies[own], &tallies);
@@ -112,6 +115,7 @@ fn read_tie_breakers(
             format!("expected at most {MAX_TIE_BREAKERS} tallies"),
         );
     }
+
     let mut then = Vec::new();
     for at in &items {
         let Some(other) = reader
@@ -120,6 +124,7 @@ fn read_tie_breakers(
         else {
             continue;
         };
+
         if other == own || then.contains(&other) {
             reader.report_problem(
                 at,
@@ -336,6 +341,7 @@ fn read_measure(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) 
     let Some((key, at)) = given.next() else {
         return Measure::Count;
     };
+
     for (_, other) in given {
         reader.report_problem(
             other,
@@ -343,12 +349,14 @@ fn read_measure(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) 
             "expected only one of `sum`, `average` and `best`",
         );
     }
+
     let Some(position) = reader
         .text(at)
         .and_then(|name| find_position(reader, at, name, fields))
     else {
         return Measure::Count;
     };
+
     let BallotField {
         field_type,
         decimals,
@@ -369,6 +377,7 @@ fn read_measure(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) 
             reader.report_problem(at, "not_summable", message);
         }
     }
+
     match key {
         "sum" => Measure::Sum(position),
         "average" => Measure::Average(position),
@@ -407,6 +416,7 @@ fn read_condition(
         decimals,
         is_duration,
     };
+
     let value = match (field_type, at.node) {
         (FieldType::Integer { min, max }, _) if decimals > 0 || is_duration => {
             match read_units(reader, at, own)? {

@@ -62,6 +62,7 @@ pub(super) fn read_voter_rules(
         "jury",
         "judges",
     ];
+
     let Some(map) = root.get("voters").and_then(|at| reader.map(at, &keys)) else {
         return VoterRules {
             required: needs_proof,
@@ -69,12 +70,14 @@ pub(super) fn read_voter_rules(
             ..VoterRules::default()
         };
     };
+
     let corrections = read_flag(reader, &map, "corrections");
     let default_limit = (needs_proof && !corrections).then_some(1);
     let max_ballots = map
         .get("max_ballots")
         .and_then(|at| reader.count(at, 1..=1_000))
         .or(default_limit);
+
     let needs_voter = max_ballots.is_some() || corrections;
     let required = map.get("required").and_then(|at| reader.bool(at));
     if required == Some(false)
@@ -91,12 +94,14 @@ pub(super) fn read_voter_rules(
         );
         reader.report_problem(at, "contradiction", message);
     }
+
     if map.get("max_ballots").is_none()
         && default_limit.is_none()
         && let Some(at) = map.get("every")
     {
         reader.report_problem(at, "contradiction", "`every` requires `max_ballots`");
     }
+
     let rules = VoterRules {
         required: required.unwrap_or(needs_voter),
         max_ballots,
@@ -153,6 +158,7 @@ fn check_corrections(
             "`judges` requires `jury: true`",
         ),
     ];
+
     for (at, is_wrong, message) in conflicts {
         if is_wrong && let Some(at) = at {
             reader.report_problem(at, "contradiction", message);
@@ -170,6 +176,7 @@ fn read_limited_field(
     let name = reader.text(at)?;
     let position = find_position(reader, at, name, fields)?;
     let field = &fields[position];
+
     if !is_allowed {
         let message =
             "`per` requires `audience.voters` to be `device` or `code`, or `corrections: true`";
@@ -196,6 +203,7 @@ pub(super) fn read_access(reader: &mut Reader, root: &YamlMap<'_>) -> (bool, Opt
     else {
         return (false, None);
     };
+
     let tokens = map
         .get("tokens")
         .and_then(|at| reader.bool(at))
@@ -210,6 +218,7 @@ pub(super) fn read_access(reader: &mut Reader, root: &YamlMap<'_>) -> (bool, Opt
             "an audience has no tokens; remove `tokens` or `audience`",
         );
     }
+
     (
         tokens,
         map.get("per_address")

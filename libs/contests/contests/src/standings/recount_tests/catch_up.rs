@@ -156,12 +156,14 @@ impl Stores {
                 .position(|entry| entry.batch == batch)
                 .unwrap();
             let source = &self.ledger[position];
+
             for (addition, struck) in additions {
                 if matches!(addition, Addition::Rows(..)) {
                     notes
                         .push(source.create_note(self.trace_recounts(position, addition, &struck)));
                     continue;
                 }
+
                 let increments = match self
                     .ledger
                     .iter()

@@ -47,6 +47,7 @@ impl Model {
                     reached = if rule.first_wins { position as i64 } else { 0 };
                 }
             }
+
             rows.insert(
                 vec![song.to_owned()],
                 (vec![sum, -reached], vec![Some(100 * sum)]),

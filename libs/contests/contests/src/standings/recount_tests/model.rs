@@ -141,6 +141,7 @@ impl Rule {
         let name = self.name;
         let period = if self.is_daily { ", period: day" } else { "" };
         let ties = if self.first_wins { ", ties: first" } else { "" };
+
         let measure = match self.measure {
             "combine" => {
                 let parts = self
@@ -162,6 +163,7 @@ impl Rule {
             "trimmed" => ", average: points, drop_extremes: true".to_owned(),
             other => format!(", {other}: points"),
         };
+
         let order = if self.is_ascending {
             "ascending"
         } else {
@@ -299,6 +301,7 @@ impl Model {
         if rule.by == ["team"] {
             groups.extend(TEAMS.map(|team| (vec![team.to_owned()], vec![])));
         }
+
         for (position, ballot) in self.list_ballots(rule, day) {
             let text = ballot.text.map_or("", |text| self.rows[text]);
             let key: Vec<_> = rule
@@ -306,6 +309,7 @@ impl Model {
                 .iter()
                 .map(|by| if *by == "text" { text } else { ballot.team }.to_owned())
                 .collect();
+
             if !key
                 .iter()
                 .any(|part| self.removed_rows.contains(part.as_str()))
@@ -365,6 +369,7 @@ impl Model {
             .chain(others)
             .map(|rule| (rule, self.group(rule, day)))
             .collect();
+
         let mut rows: BTreeMap<_, _> = columns
             .iter()
             .flat_map(|(_, groups)| groups.keys())
@@ -376,6 +381,7 @@ impl Model {
             })
             .collect();
         rows.retain(|key, values| key != &[""] || values[0].is_some());
+
         // More is better, and any value is more than none.
         let rate = |key: &[String], values: &[Option<f64>]| {
             let reached = columns[0]
@@ -390,6 +396,7 @@ impl Model {
                 .chain([reached.map(|position| -(position as f64))])
                 .collect::<Vec<_>>()
         };
+
         let has_place = |key: &[String], values: &[Option<f64>]| {
             let points = columns[0].1.get(key);
             let lacks_points = rule.measure == "sum"
@@ -397,6 +404,7 @@ impl Model {
                 && points.is_some_and(|all| all.iter().any(|(_, points)| points.is_none()));
             key != [""] && values[0].is_some() && !lacks_points
         };
+
         rows.iter()
             .map(|(key, values)| {
                 let better = rows

@@ -512,6 +512,7 @@ impl ActiveContests {
             .entry(log_name)
             .or_default()
             .clone();
+
         tracing::info!(contest = definition.name, revision = %definition.revision(), "contest loaded");
         Arc::new(ActiveContest::new(
             owned,

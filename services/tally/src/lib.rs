@@ -443,6 +443,7 @@ async fn free_memory_regularly(parts: &ServiceParts) {
 pub fn routes(tally: &TallyService) -> OpenApiRouter {
     use http::{admin, contests, deletion, file_casts, log, organizers, standings, strikes};
     let orphans = axum::middleware::from_fn_with_state(tally.clone(), http::orphans::hide_orphans);
+
     OpenApiRouter::new()
         .routes(routes!(contests::list_contests))
         .routes(routes!(contests::show_contest))

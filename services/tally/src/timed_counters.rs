@@ -86,6 +86,7 @@ fn begin(
     let to_id = |time: Timestamp| {
         Uuid::from_u128(u128::try_from(time.as_millisecond()).unwrap_or(0) << BITS_AFTER_TIME)
     };
+
     FollowedLedger {
         fold: LedgerFold::new(definition, period.cloned(), counts),
         numbers: period.map_or_else(EntryNumbers::default, |_| numbers.clone()),

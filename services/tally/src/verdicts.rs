@@ -78,6 +78,7 @@ pub(crate) fn judge_by<'a>(
         if row.is_late {
             return LogVerdict::Late;
         }
+
         corrections
             .find_verdict(&row.tenant, &row.id)
             .unwrap_or_else(|| match Ruling::of_tenant(&row.tenant) {

@@ -149,6 +149,7 @@ impl Withdrawals {
         {
             records.in_edition(edition).restore_contest(name).await?;
         }
+
         self.set_mark(&edition.qualify(name), Mark::Absent);
         self.versions
             .lock()

@@ -124,6 +124,7 @@ impl<'a> BallotStream<'a> {
             .collect();
         let encoding = StreamEncoding::default();
         let admitted_at = Instant::now();
+
         Self {
             ingest,
             collector,

@@ -31,10 +31,10 @@ pub fn missing_heading(
         None => {
             let definition = expected.definition();
             let columns = match &definition {
-Some(definition) => csv_columns(definition),
-None => expected.contest.map(Contest::fields).unwrap_or_default(),
-};
-let example = csv_line(columns);
+                Some(definition) => csv_columns(definition),
+                None => expected.contest.map(Contest::fields).unwrap_or_default(),
+            };
+            let example = csv_line(columns);
             let example = if example.is_empty() { "name,album,stars" } else { &example };
             failure.hint(format_args!("begin the file with a line that names its columns, for example: {example}"))
         }

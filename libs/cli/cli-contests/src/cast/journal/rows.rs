@@ -57,35 +57,36 @@ impl Journal {
 
     /// Lists ballots before they are sent, because the answer may be lost. Returns those that were not listed yet.
     pub fn record_sent(&self, ballots: &[SentBallot]) -> Result<Vec<BallotOrigin>, Failure> {
-        let insert = || -> rusqlite::Result<Vec<BallotOrigin>> {
-            let transaction = self.database.unchecked_transaction()?;
-            let mut insert = transaction.prepare_cached(
-                "INSERT OR IGNORE INTO ballots (cast_id, line, content, own_id, accepted) VALUES (?1, ?2, ?3, ?4, 0)",
-            )?;
+        self.insert_sent(ballots).map_err(|e| self.failure(&e))
+    }
 
-            let mut added = Vec::new();
-            for SentBallot {
-                origin,
+    fn insert_sent(&self, ballots: &[SentBallot]) -> rusqlite::Result<Vec<BallotOrigin>> {
+        let transaction = self.database.unchecked_transaction()?;
+        let mut insert = transaction.prepare_cached(
+            "INSERT OR IGNORE INTO ballots (cast_id, line, content, own_id, accepted) VALUES (?1, ?2, ?3, ?4, 0)",
+        )?;
+
+        let mut added = Vec::new();
+        for SentBallot {
+            origin,
+            content,
+            own_id,
+        } in ballots
+        {
+            if insert.execute(params![
+                origin.cast,
+                to_signed(origin.line),
                 content,
-                own_id,
-            } in ballots
+                own_id
+            ])? > 0
             {
-                if insert.execute(params![
-                    origin.cast,
-                    to_signed(origin.line),
-                    content,
-                    own_id
-                ])? > 0
-                {
-                    added.push(*origin);
-                }
+                added.push(*origin);
             }
+        }
 
-            drop(insert);
-            transaction.commit()?;
-            Ok(added)
-        };
-        insert().map_err(|e| self.failure(&e))
+        drop(insert);
+        transaction.commit()?;
+        Ok(added)
     }
 
     /// Lists the rows of a cast that another journal has recorded as accepted, each with its line and content.
@@ -141,8 +142,8 @@ impl Journal {
         delete_refused(&transaction, refused)?;
 
         let mut accept = transaction.prepare_cached(
-                "UPDATE ballots SET accepted = 1 WHERE cast_id = ?1 AND line BETWEEN ?2 AND ?3 AND accepted = 0",
-            )?;
+            "UPDATE ballots SET accepted = 1 WHERE cast_id = ?1 AND line BETWEEN ?2 AND ?3 AND accepted = 0",
+        )?;
         match (accepted.first(), accepted.last()) {
             // All rows between them were sent in the same request.
             (Some(first), Some(last)) if !self.cast.only_new => {
@@ -214,19 +215,19 @@ impl Journal {
         let of_target = format!("cast_id IN (SELECT id FROM casts WHERE {TARGET_CONDITION})");
         let target = [&self.contest, &self.installation];
         self.database.execute_batch(
-                "DROP TABLE IF EXISTS temp.accepted; CREATE TEMP TABLE accepted (content INTEGER NOT NULL, \
-                 cast_id INTEGER NOT NULL, line INTEGER NOT NULL, PRIMARY KEY (content, cast_id, line)) WITHOUT ROWID;",
-            )?;
+            "DROP TABLE IF EXISTS temp.accepted; CREATE TEMP TABLE accepted (content INTEGER NOT NULL, \
+             cast_id INTEGER NOT NULL, line INTEGER NOT NULL, PRIMARY KEY (content, cast_id, line)) WITHOUT ROWID;",
+        )?;
 
         let list = format!(
             "INSERT INTO temp.accepted SELECT content, cast_id, line FROM ballots \
-                 WHERE accepted = 1 AND {of_target} ORDER BY content, cast_id, line"
+             WHERE accepted = 1 AND {of_target} ORDER BY content, cast_id, line"
         );
         self.database.execute(&list, target)?;
 
         let query = format!(
             "SELECT cast_id, line, content FROM ballots WHERE accepted = 0 AND {of_target} \
-                 ORDER BY cast_id DESC, line DESC"
+             ORDER BY cast_id DESC, line DESC"
         );
         let mut statement = self.database.prepare(&query)?;
         let mut rows = statement.query(target)?;

@@ -196,7 +196,9 @@ fn compare_rows(
         };
 
         let lacks_id = own_id(&ballot).is_none();
-        found.without_id += usize::from(lacks_id);
+        if lacks_id {
+            found.without_id += 1;
+        }
         match journal.match_row(&mut earlier, digest_content(&ballot))? {
             RowMatch::Accepted(_) => found.accepted_before += 1,
             _ if lacks_id => found.new_without_id += 1,

@@ -69,12 +69,15 @@ pub fn spare_busy_pods(
     now: Timestamp,
 ) -> SparedStep {
     let mut memory = memory.clone();
-    let Some(busy) = rule.busy.as_ref().filter(|_| decision.to < decision.from) else {
-        return SparedStep {
-            decision,
-            memory,
-            deletion_costs: vec![],
-        };
+    let busy = match &rule.busy {
+        Some(busy) if decision.to < decision.from => busy,
+        _ => {
+            return SparedStep {
+                decision,
+                memory,
+                deletion_costs: vec![],
+            };
+        }
     };
     let removal_order = order_pods(rule.workload.kind, busy, pods, work);
     let count = count_replicas(rule.workload.kind, decision.from, pods);

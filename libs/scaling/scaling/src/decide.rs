@@ -111,7 +111,11 @@ pub fn decide(
         manual: find_manual_replicas(rule, memory, input.workload, now),
         replicas: Some(from),
         // Earlier proposals do not apply to replicas that somebody else set.
-        low_demand: memory.low_demand.filter(|_| memory.replicas == Some(from)),
+        low_demand: if memory.replicas == Some(from) {
+            memory.low_demand
+        } else {
+            None
+        },
         ..memory.clone()
     };
     let mut metrics = propose_replicas(rule, input, &mut next, now);

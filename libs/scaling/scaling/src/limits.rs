@@ -87,16 +87,15 @@ impl CurrentLimits<'_> {
                 self.active_above
             );
         }
-        let sets_limit = |window: &&Window| {
-            if is_low {
-                window.min.is_some()
-            } else {
-                window.max.is_some()
-            }
-        };
         let origin = self
             .window
-            .filter(sets_limit)
+            .filter(|window| {
+                if is_low {
+                    window.min.is_some()
+                } else {
+                    window.max.is_some()
+                }
+            })
             .map_or(String::new(), |window| format!(" ({window})"));
         format!("the {name} is {limit}{origin}")
     }

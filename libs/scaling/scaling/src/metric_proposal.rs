@@ -82,14 +82,17 @@ fn read_values<'m>(
     metric: &'m MetricRule,
     input: &DecisionInput<'_>,
 ) -> Result<Vec<(&'static str, f64)>, MissingValue<'m>> {
-    let read = |metric_input: &'m MetricInput| match read_value(metric_input, input) {
-        Ok(value) => Ok((metric_input.key, value)),
-        Err(reason) => Err(MissingValue {
-            metric_input,
-            reason,
-        }),
-    };
-    metric.inputs.iter().map(read).collect()
+    metric
+        .inputs
+        .iter()
+        .map(|metric_input| match read_value(metric_input, input) {
+            Ok(value) => Ok((metric_input.key, value)),
+            Err(reason) => Err(MissingValue {
+                metric_input,
+                reason,
+            }),
+        })
+        .collect()
 }
 
 /// Returns the value of a query. The rule may name one for an empty answer.

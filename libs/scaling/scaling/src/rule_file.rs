@@ -51,10 +51,9 @@ impl TenantScope {
         max_replicas: u32,
         sources: impl IntoIterator<Item = &'s SourceDefinition>,
     ) -> Self {
-        let is_shared =
-            |source: &&SourceDefinition| source.shared_with.iter().any(|name| name == namespace);
-        let shared = sources.into_iter().filter(is_shared);
-        let shared_sources = shared
+        let shared_sources = sources
+            .into_iter()
+            .filter(|source| source.shared_with.iter().any(|name| name == namespace))
             .map(|source| (source.name.clone(), source.source_type.to_owned()))
             .collect();
         Self {
@@ -121,15 +120,14 @@ struct FileReader<'c> {
 impl<'c> FileReader<'c> {
     fn new(catalog: &'c Catalog, scope: Option<&'c TenantScope>) -> Self {
         let shared = scope.iter().flat_map(|scope| &scope.shared_sources);
-        let find = |name: &String| {
-            catalog
-                .sources
-                .iter()
-                .find(|known| known.name == *name)
-                .copied()
-        };
         let sources = shared
-            .map(|(name, source_type)| (name.clone(), find(source_type)))
+            .map(|(name, source_type)| {
+                let known = catalog
+                    .sources
+                    .iter()
+                    .find(|known| known.name == *source_type);
+                (name.clone(), known.copied())
+            })
             .collect();
         Self {
             reader: Reader::default(),

@@ -152,7 +152,9 @@ impl RuleMemory {
     pub fn accept_replicas(&mut self, replicas: u32) {
         self.manual = None;
         // Earlier proposals do not apply to replicas that somebody else set.
-        self.low_demand = self.low_demand.filter(|_| self.replicas == Some(replicas));
+        if self.replicas != Some(replicas) {
+            self.low_demand = None;
+        }
         self.replicas = Some(replicas);
     }
 }

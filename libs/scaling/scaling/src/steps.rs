@@ -30,7 +30,10 @@ pub(crate) fn plan_step(
         let due = memory.last_step_up.map(|last| last + rule.scale_up.wait);
         return step_when_due(to, due, now);
     }
-    let Some(low) = memory.low_demand.filter(|_| wanted < from) else {
+    if wanted == from {
+        return Step::To(from);
+    }
+    let Some(low) = memory.low_demand else {
         return Step::To(from);
     };
     let largest_step = rule

@@ -33,9 +33,8 @@ impl FileReader<'_> {
         };
         let known: Vec<_> = KEYS.into_iter().chain(source.query_keys()).collect();
         self.reader.check_keys(&map, &known);
-        if let Some(value) = map
-            .get("source")
-            .filter(|_| !source.source_type.has_pod_values)
+        if !source.source_type.has_pod_values
+            && let Some(value) = map.get("source")
         {
             let name = source.source_type.name;
             let message = format!("a source of type {name} has no value per pod; use another one");

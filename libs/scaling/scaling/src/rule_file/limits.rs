@@ -67,10 +67,8 @@ impl FileReader<'_> {
         };
         let min = min?;
         let max = max?;
-        if let Some(value) = limits
-            .get("min")
-            .or(limits.get("max"))
-            .filter(|_| min > max)
+        if min > max
+            && let Some(value) = limits.get("min").or(limits.get("max"))
         {
             self.reader.report_problem(
                 value,

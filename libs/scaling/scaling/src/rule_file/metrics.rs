@@ -233,9 +233,11 @@ impl FileReader<'_> {
         let settings = self
             .read_settings(map, source.source_type.query_keys)?
             .texts;
-        let workload = workload
-            .filter(|_| source.source_type.per_workload)
-            .cloned();
+        let workload = if source.source_type.per_workload {
+            workload.cloned()
+        } else {
+            None
+        };
         Some(Query {
             source: source.name.clone(),
             settings,

@@ -31,6 +31,8 @@ pub(super) fn read_object_name<'n>(reader: &mut Reader, value: &YamlValue<'n>) -
 }
 
 pub(super) fn is_dns_label(text: &str) -> bool {
-    let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-    !text.is_empty() && text.bytes().all(inner) && !text.starts_with('-') && !text.ends_with('-')
+    let has_valid_bytes = text
+        .bytes()
+        .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
+    !text.is_empty() && has_valid_bytes && !text.starts_with('-') && !text.ends_with('-')
 }

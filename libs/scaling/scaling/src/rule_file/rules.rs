@@ -52,18 +52,26 @@ impl FileReader<'_> {
             .get("rules")
             .and_then(|value| self.reader.list(value))
             .unwrap_or_default();
-        let read = |value: YamlValue<'n>| {
+        let mut rules = Vec::new();
+        for value in values {
             let known = self.reader.problems.len();
-            let rule = self.read_rule(&value)?;
+            let Some(rule) = self.read_rule(&value) else {
+                continue;
+            };
             // A rule is kept even if the check refuses its query, because the server may accept it. If the server
             // refuses it too, the metric is missing.
-            let is_error =
-                |problem: &Problem| problem.is_error() && problem.code != INVALID_SETTING;
-            let is_left_out =
-                self.keeps_sound_parts && self.reader.problems.iter().skip(known).any(is_error);
-            (!is_left_out).then_some((rule, value))
-        };
-        values.into_iter().filter_map(read).collect()
+            let is_left_out = self.keeps_sound_parts
+                && self
+                    .reader
+                    .problems
+                    .iter()
+                    .skip(known)
+                    .any(|problem| problem.is_error() && problem.code != INVALID_SETTING);
+            if !is_left_out {
+                rules.push((rule, value));
+            }
+        }
+        rules
     }
 
     /// Reads a rule. All its parts are read even if one has problems.
@@ -107,7 +115,10 @@ impl FileReader<'_> {
                 .iter()
                 .skip(known)
                 .any(Problem::is_error);
-        if let Some(limits) = replicas.filter(|_| is_complete && !can_start_by_metric) {
+        if is_complete
+            && !can_start_by_metric
+            && let Some(limits) = replicas
+        {
             self.check_start_by_schedule(map, limits, &schedule, !metrics.is_empty());
         }
         let busy = map

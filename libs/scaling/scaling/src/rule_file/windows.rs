@@ -75,13 +75,13 @@ impl FileReader<'_> {
         let stops_by_minimum = windows
             .iter()
             .any(|window| window.min == Some(0) && window.max != Some(0));
-        if let Some(value) = map.get("replicas").filter(|_| never_starts) {
+        if never_starts && let Some(value) = map.get("replicas") {
             let message = "a minimum of 0 needs a metric that exists without pods, for example the length of a queue, \
                            or a window in `schedule` with a higher minimum";
             self.reader.report_problem(value, "contradiction", message);
-        } else if let Some(value) = map
-            .get("schedule")
-            .filter(|_| has_metrics && stops_by_minimum)
+        } else if has_metrics
+            && stops_by_minimum
+            && let Some(value) = map.get("schedule")
         {
             let message = "no metric of this rule exists without pods, so a window with `min: 0` stops all pods, even \
                            under load; add `max: 0` if you mean that";
@@ -142,10 +142,8 @@ impl FileReader<'_> {
             max,
         };
         let limits = window.limits(limits?);
-        if let Some(value) = map
-            .get("min")
-            .or(map.get("max"))
-            .filter(|_| limits.min > limits.max)
+        if limits.min > limits.max
+            && let Some(value) = map.get("min").or(map.get("max"))
         {
             let message = format!(
                 "in this window, the minimum {} is above the maximum {}",
@@ -201,7 +199,11 @@ fn read_time(reader: &mut Reader, value: &YamlValue<'_>) -> Option<Time> {
     let text = reader.text(value)?;
     let parse_digits = |text: &str, min_digits: usize| {
         let is_valid = (min_digits..=2).contains(&text.len()) && !text.starts_with(['+', '-']);
-        text.parse::<i8>().ok().filter(|_| is_valid)
+        if is_valid {
+            text.parse::<i8>().ok()
+        } else {
+            None
+        }
     };
     let parts = text
         .split_once(':')

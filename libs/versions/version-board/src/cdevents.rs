@@ -76,15 +76,24 @@ impl ServiceEvent {
                 ]);
             }
         };
-        let artifact = subject.content.artifact_id.as_deref().filter(|_| !removed);
-        let artifact = artifact.map(Artifact::parse).unwrap_or_default();
         let custom = |field| Some(self.find_custom_text(field)?.1.to_owned());
+        let (version, commit, image) = if removed {
+            (None, None, None)
+        } else {
+            let artifact = subject.content.artifact_id.as_deref();
+            let artifact = artifact.map(Artifact::parse).unwrap_or_default();
+            (
+                custom("version").or(artifact.version),
+                custom("commit").or(artifact.commit),
+                custom("image").or(artifact.image),
+            )
+        };
         let body = ReportBody {
             service: convert_id(&subject.id, "service/"),
             environment: convert_id(&subject.content.environment.id, "environment/"),
-            version: custom("version").filter(|_| !removed).or(artifact.version),
-            commit: custom("commit").filter(|_| !removed).or(artifact.commit),
-            image: custom("image").filter(|_| !removed).or(artifact.image),
+            version,
+            commit,
+            image,
             by: custom("by"),
             at: Some(context.timestamp),
             link: custom("link"),

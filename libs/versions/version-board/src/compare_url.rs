@@ -64,12 +64,11 @@ pub fn create_compare_url(repository: &str, from: &Release, to: &Release) -> Opt
 
 /// Returns the name of a release in Git. Versions are usually tags.
 fn reference(release: &Release) -> Option<String> {
-    let by_tag = || find_tag_reference(release.image_ref().tag?);
     let name = release
         .commit
         .as_deref()
         .or(release.version.as_deref())
-        .or_else(by_tag)?;
+        .or_else(|| find_tag_reference(release.image_ref().tag?))?;
     Some(utf8_percent_encode(name, RESERVED).to_string())
 }
 
@@ -78,17 +77,17 @@ fn find_tag_reference(tag: &str) -> Option<&str> {
     let mut parts = tag
         .split(|c: char| !c.is_ascii_alphanumeric())
         .map(|part| part.strip_prefix('g').unwrap_or(part));
-    let is_commit = |part: &&str| {
+    let commit = parts.rfind(|part| {
         // Digits alone may be a date, and letters alone a word.
         let is_mixed = part.bytes().any(|b| b.is_ascii_digit())
             && part.bytes().any(|b| b.is_ascii_alphabetic());
         COMMIT_LENGTHS.contains(&part.len())
             && is_mixed
             && part.bytes().all(|b| b.is_ascii_hexdigit())
-    };
+    });
     let is_version = tag
         .trim_start_matches('v')
         .starts_with(|c: char| c.is_ascii_digit())
         && tag.contains('.');
-    parts.rfind(is_commit).or(is_version.then_some(tag))
+    commit.or(is_version.then_some(tag))
 }

@@ -99,9 +99,10 @@ impl DeployedRelease {
 /// Returns true if a release is one of the earlier ones. If its tag had several builds, only the digest shows that.
 fn has_returned(release: &Release, earlier: &[Release]) -> bool {
     let has_digest = |release: &Release| release.image_ref().digest.is_some();
-    let is_other_build =
-        |one: &Release| has_digest(one) && !release.repeats(one) && one.key() == release.key();
-    let needs_digest = has_digest(release) && earlier.iter().any(is_other_build);
+    let needs_digest = has_digest(release)
+        && earlier
+            .iter()
+            .any(|one| has_digest(one) && !release.repeats(one) && one.key() == release.key());
     earlier
         .iter()
         .any(|one| release.repeats(one) && (!needs_digest || has_digest(one)))

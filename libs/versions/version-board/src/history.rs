@@ -131,8 +131,13 @@ impl ServiceHistory {
         let entries = self.environments.entry(environment).or_default();
         let before = list_deployments(entries);
         // A total order, so that entries of the same time do not depend on their arrival.
-        let identify = |release: &Release| (release.key(), release.image.clone());
-        let order = |entry: &HistoryEntry| (entry.at, entry.release.as_ref().map(identify));
+        let order = |entry: &HistoryEntry| {
+            let release = entry.release.as_ref();
+            (
+                entry.at,
+                release.map(|release| (release.key(), release.image.clone())),
+            )
+        };
         let place = entries.partition_point(|known| order(known) <= order(&entry));
         entries.insert(place, entry);
         drop_repeated(entries);
@@ -149,14 +154,13 @@ impl ServiceHistory {
         environment: &Name,
         report: &HistoryEntry,
     ) -> Option<ReportEffect> {
-        let is_repeated = |known: &HistoryEntry| {
+        let entries = self.environments.get_mut(environment)?;
+        let position = entries.iter().rposition(|known| {
             let age = report.at.duration_since(known.at);
             let has_same_link = known.link.is_some() && known.link == report.link;
             let is_equal = known.release == report.release || known.is_same(report);
             has_same_link && is_equal && !age.is_negative() && age <= MAX_RETRY_TIME
-        };
-        let entries = self.environments.get_mut(environment)?;
-        let position = entries.iter().rposition(is_repeated)?;
+        })?;
         let before = list_deployments(entries);
         entries[position].add_details(report);
         Some(compare_deployments(&before, &list_deployments(entries)))
@@ -219,10 +223,12 @@ fn drop_repeated(entries: &mut Vec<HistoryEntry>) {
 
 /// Returns the effect of a report on the deployments of an environment.
 fn compare_deployments(before: &[HistoryEntry], after: &[HistoryEntry]) -> ReportEffect {
-    match after == before {
-        true => ReportEffect::Repeated,
-        false if after.last() == before.last() => ReportEffect::Late,
-        false => ReportEffect::Current,
+    if after == before {
+        ReportEffect::Repeated
+    } else if after.last() == before.last() {
+        ReportEffect::Late
+    } else {
+        ReportEffect::Current
     }
 }
 

@@ -66,13 +66,11 @@ pub fn find_lag(
     clock: &mut BoardClock,
 ) -> Option<Lag> {
     let releases = summary.releases();
-    let is_newer = |one: usize, other: usize| {
-        one != other && Rank::new(releases, one).is_newer_than(&Rank::new(releases, other))
-    };
-    let (ahead, newest) = left
-        .iter()
-        .copied()
-        .reduce(|best, next| if is_newer(best.1, next.1) { best } else { next })?;
+    let (ahead, newest) = left.iter().copied().reduce(|best, next| {
+        let is_newer = best.1 != next.1
+            && Rank::new(releases, best.1).is_newer_than(&Rank::new(releases, next.1));
+        if is_newer { best } else { next }
+    })?;
     if newest == own {
         return None;
     }
@@ -110,26 +108,23 @@ fn list_missing(
     let lowest = Rank::new(releases, own);
     let highest = Rank::new(releases, newest);
     match lowest.order_by_number(&highest) {
-        Some(Ordering::Less) => {
-            let is_between =
-                |rank: &Rank<'_>| rank.is_newer_than(&lowest) && !rank.is_newer_than(&highest);
-            candidates
-                .filter(|position| is_between(&Rank::new(releases, *position)))
-                .collect()
-        }
+        Some(Ordering::Less) => candidates
+            .filter(|position| {
+                let rank = Rank::new(releases, *position);
+                rank.is_newer_than(&lowest) && !rank.is_newer_than(&highest)
+            })
+            .collect(),
         Some(_) => vec![],
         None => {
             // Counts the releases after the last one that both environments had. Usually that is the release that runs
             // here. If this release never ran in the environment ahead, an earlier one is searched.
-            let find_common = || {
-                (0..=newest)
-                    .rev()
-                    .find(|position| ran_in(*position, ahead) && ran_in(*position, here))
-            };
             let common = if ran_in(own, ahead) {
                 own
             } else {
-                find_common().unwrap_or(own)
+                (0..=newest)
+                    .rev()
+                    .find(|position| ran_in(*position, ahead) && ran_in(*position, here))
+                    .unwrap_or(own)
             };
             candidates
                 .filter(|position| (common + 1..=newest).contains(position))

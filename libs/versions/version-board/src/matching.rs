@@ -106,7 +106,6 @@ impl<'a> ReportedServices<'a> {
         if let Some(name) = named.filter(|name| !self.removed.contains(name)) {
             return Some(name.clone());
         }
-        let images = || workload.images.iter().map(|image| ImageRef::parse(image));
         // A pipeline may report a service under another name than its label, so the image finds it. But if another
         // workload's label names the reported service, this one is a different service with the same image.
         let by_image = self
@@ -115,9 +114,12 @@ impl<'a> ReportedServices<'a> {
         let by_last_part =
             own_name.and_then(|name| self.by_last_part.get(name.as_str()).copied().flatten());
         let found = by_image.or(by_last_part).or(named).or(own_name);
-        found
-            .cloned()
-            .or_else(|| images().next()?.name().parse().ok())
+        found.cloned().or_else(|| {
+            ImageRef::parse(workload.images.first()?)
+                .name()
+                .parse()
+                .ok()
+        })
     }
 }
 

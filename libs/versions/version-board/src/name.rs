@@ -34,12 +34,13 @@ impl FromStr for Name {
 
     fn from_str(text: &str) -> Result<Self, InvalidName> {
         let text = text.trim();
-        let is_inner = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
         let is_end = |b: Option<&u8>| b.is_some_and(u8::is_ascii_alphanumeric);
         let bytes = text.as_bytes();
+        let has_valid_bytes = text
+            .bytes()
+            .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
         // The name becomes a part of storage keys, so it must not be `.` or `..`.
-        let valid =
-            is_end(bytes.first()) && is_end(bytes.last()) && bytes.iter().copied().all(is_inner);
+        let valid = is_end(bytes.first()) && is_end(bytes.last()) && has_valid_bytes;
         if valid && bytes.len() <= MAX_LENGTH {
             Ok(Self(text.to_ascii_lowercase().into()))
         } else {

@@ -57,7 +57,6 @@ impl Release {
     /// Returns the short text that identifies the release for people: version, tag, commit or digest, else `unknown`.
     pub fn label(&self) -> &str {
         let image = self.image_ref();
-        let digest = || image.digest.map(shorten_digest);
         let version = self.version.as_deref();
         let version = version.map(|version| {
             if is_whole_commit(version) {
@@ -70,7 +69,7 @@ impl Release {
             .or_else(|| image.fixed_tag())
             .or_else(|| self.commit.as_deref().map(shorten));
         let known = known
-            .or_else(digest)
+            .or_else(|| image.digest.map(shorten_digest))
             .or(image.tag)
             .unwrap_or(image.repository);
         if known.is_empty() { "unknown" } else { known }
@@ -105,16 +104,11 @@ impl Release {
             .as_deref()
             .or_else(|| image.fixed_tag())
             .map(|version| normalize_version(version).collect());
-        let commit = || {
-            Some(
-                self.commit
-                    .as_deref()?
-                    .get(..MIN_COMMIT_DIGITS)?
-                    .to_ascii_lowercase(),
-            )
-        };
         version
-            .or_else(commit)
+            .or_else(|| {
+                let digits = self.commit.as_deref()?.get(..MIN_COMMIT_DIGITS)?;
+                Some(digits.to_ascii_lowercase())
+            })
             .unwrap_or_else(|| image.digest.or(image.tag).unwrap_or_default().to_owned())
     }
 
@@ -192,13 +186,13 @@ impl Release {
 
     /// Adds version and commit of an equal release if they are missing here.
     pub fn add_missing_names(&mut self, equal: &Self) {
-        // An image that was tagged again, for example from `2.0-rc.1` to `2.0`, has the version of its new tag.
-        let is_tagged_again = || {
-            self.image_ref().has_other_tag(&equal.image_ref())
-                && VersionNumber::of_release(self).is_some()
-        };
-        if self.version.is_none() && equal.version.is_some() && !is_tagged_again() {
-            self.version.clone_from(&equal.version);
+        if self.version.is_none() && equal.version.is_some() {
+            // An image that was tagged again, for example from `2.0-rc.1` to `2.0`, has the version of its new tag.
+            let is_tagged_again = self.image_ref().has_other_tag(&equal.image_ref())
+                && VersionNumber::of_release(self).is_some();
+            if !is_tagged_again {
+                self.version.clone_from(&equal.version);
+            }
         }
         self.commit = self.commit.take().or_else(|| equal.commit.clone());
     }

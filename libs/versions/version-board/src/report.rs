@@ -93,13 +93,10 @@ impl ReportBody {
     /// # Errors
     /// All problems, each with its field.
     pub fn check(self, now: Timestamp) -> Result<DeploymentReport, Vec<Problem>> {
-        let has_text =
-            |field: &Option<String>| field.as_deref().is_some_and(|text| !text.trim().is_empty());
-        if self.removed
-            || [&self.version, &self.commit, &self.image]
-                .into_iter()
-                .any(has_text)
-        {
+        let names_release = [&self.version, &self.commit, &self.image]
+            .into_iter()
+            .any(|field| field.as_deref().is_some_and(|text| !text.trim().is_empty()));
+        if self.removed || names_release {
             return self.check_fields(now);
         }
         let mut problems = self.check_fields(now).err().unwrap_or_default();

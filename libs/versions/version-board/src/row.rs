@@ -420,8 +420,10 @@ fn assign_lags(summary: &ServiceSummary, cells: &mut [ReleaseCell<'_>], clock: &
     for one in cells {
         // A release that no pipeline reported enters the history only when its rollout has succeeded. Until then, the
         // environment's last known release counts.
-        let last = || summary.find_release(summary.last_deployment(one.environment)?.1?);
-        let Some(position) = summary.find_release(&one.release).or_else(last) else {
+        let position = summary
+            .find_release(&one.release)
+            .or_else(|| summary.find_release(summary.last_deployment(one.environment)?.1?));
+        let Some(position) = position else {
             continue;
         };
         one.cell.behind = find_lag(summary, (one.environment, position), &left, clock);

@@ -243,12 +243,13 @@ fn remember_release(
     environment: &Name,
     at: Timestamp,
 ) {
-    let new = || KnownRelease {
-        release: release.clone(),
-        first: at,
-        environments: vec![],
-    };
-    let known = known.entry(identify_build(release)).or_insert_with(new);
+    let known = known
+        .entry(identify_build(release))
+        .or_insert_with(|| KnownRelease {
+            release: release.clone(),
+            first: at,
+            environments: vec![],
+        });
     known.first = known.first.min(at);
     if !known.environments.contains(environment) {
         known.environments.push(environment.clone());

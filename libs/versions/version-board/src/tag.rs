@@ -37,22 +37,21 @@ fn drop_last_word(tag: &str) -> Option<&str> {
 
 /// Returns true for a word that does not make a version another release, such as the name of an environment.
 fn is_neutral_word(word: &str) -> bool {
-    let marks_release = || {
-        PRE_RELEASES
+    word.len() > 1
+        && word.bytes().all(|b| b.is_ascii_alphabetic())
+        && !PRE_RELEASES
             .iter()
             .chain(&CORRECTIONS)
             .any(|mark| mark.eq_ignore_ascii_case(word))
-    };
-    word.len() > 1 && word.bytes().all(|b| b.is_ascii_alphabetic()) && !marks_release()
 }
 
 /// Returns true if a tag names the commit, and false if it names another one. `None` if it names none.
 pub fn compare_commit(tag: &str, commit: &str) -> Option<bool> {
-    let parts = || {
+    let commits = || {
         tag.split(|c: char| !c.is_ascii_alphanumeric())
             .map(|part| part.trim_start_matches('g'))
+            .filter(|part| may_be_commit(part))
     };
-    let commits = || parts().filter(|part| may_be_commit(part));
     if commits().any(|part| is_same_commit(part, commit)) {
         return Some(true);
     }

@@ -71,16 +71,13 @@ impl<'a> VersionNumber<'a> {
 
     /// Returns which of two versions is newer. `None` if their numbers do not say.
     pub fn order(&self, other: &Self) -> Option<Ordering> {
-        let by_ending = || {
-            self.ending
-                .as_ref()
-                .zip(other.ending.as_ref())
-                .map(|(own, others)| own.cmp(others))
-        };
-        let order = self
-            .numbers
-            .cmp(&other.numbers)
-            .then_with(|| by_ending().unwrap_or(Ordering::Equal));
+        let order =
+            self.numbers
+                .cmp(&other.numbers)
+                .then_with(|| match (&self.ending, &other.ending) {
+                    (Some(own), Some(others)) => own.cmp(others),
+                    _ => Ordering::Equal,
+                });
         (self.series == other.series && order.is_ne()).then_some(order)
     }
 }

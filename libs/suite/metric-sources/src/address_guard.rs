@@ -91,12 +91,11 @@ impl AddressGuard {
         if is_local(address) {
             return Err(ForbiddenAddress::Local(host.to_owned()));
         }
-        let is_allowed = || {
-            allowed_hosts
+        if is_private(address)
+            && !allowed_hosts
                 .iter()
                 .any(|allowed| normalize_host(allowed) == normalize_host(host))
-        };
-        if is_private(address) && !is_allowed() {
+        {
             return Err(ForbiddenAddress::Private(host.to_owned()));
         }
         Ok(())

@@ -82,12 +82,14 @@ impl ClusterReader {
 
 /// Checks that a name is one segment of a path. Rule files may contain any text.
 fn check_name(name: &str) -> Result<(), ReadError> {
-    let allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'-' | b'.');
+    let has_valid_bytes = name
+        .bytes()
+        .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'-' | b'.'));
     let starts_well = name
         .bytes()
         .next()
         .is_some_and(|b| b.is_ascii_alphanumeric());
-    if starts_well && name.bytes().all(allowed) {
+    if starts_well && has_valid_bytes {
         return Ok(());
     }
     Err(ReadError::Refused(format!(

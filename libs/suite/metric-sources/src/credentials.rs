@@ -241,12 +241,11 @@ impl Credentials {
             self.cluster
                 .read::<SecretObject>("api/v1", namespace, "secrets", name),
         );
-        let late = |_| {
+        let secret = reading.await.map_err(|_| {
             ReadError::Unavailable(format!(
                 "the API server does not answer within {READ_TIMEOUT:?}"
             ))
-        };
-        let secret = reading.await.map_err(late)??;
+        })??;
         let refused =
             |reason| ReadError::Refused(format!("the Secret `{namespace}/{name}` {reason}"));
         let encoded = secret

@@ -216,21 +216,15 @@ impl ExternalScaler {
 
     fn describe_workload(&self, query: &Query) -> Result<ScaledObjectRef, SourceError> {
         let metadata: BTreeMap<String, Value> = parse_json(&query.settings, "metadata")?;
-        let to_text = |value: Value| {
-            if let Value::String(text) = value {
-                text
-            } else {
-                value.to_string()
-            }
-        };
         // KEDA sends the scaler's own address, too.
         let address = (
             "scalerAddress".to_owned(),
             self.channels.address().to_owned(),
         );
-        let metadata = metadata
-            .into_iter()
-            .map(|(key, value)| (key, to_text(value)));
+        let metadata = metadata.into_iter().map(|(key, value)| match value {
+            Value::String(text) => (key, text),
+            other => (key, other.to_string()),
+        });
         let scaler_metadata = std::iter::once(address).chain(metadata).collect();
         let workload = query.workload.as_ref();
         let workload = workload
@@ -272,11 +266,12 @@ fn choose_metric(mut metrics: Vec<MetricSpec>, name: &str) -> Result<MetricSpec,
 
 /// Returns the only value, or the only one with the metric's name. Some scalers answer with other names.
 fn choose_value(values: &[MetricValue], metric: &str) -> Measurement {
-    let read = |value: &MetricValue| read_number(value.metric_value_float, value.metric_value);
-    let named = values
+    let numbers: Vec<_> = values
         .iter()
-        .filter(|value| values.len() == 1 || value.metric_name == metric);
-    single_value(&named.map(read).collect::<Vec<_>>())
+        .filter(|value| values.len() == 1 || value.metric_name == metric)
+        .map(|value| read_number(value.metric_value_float, value.metric_value))
+        .collect();
+    single_value(&numbers)
 }
 
 /// Returns the number of a pair of fields, of which older scalers set only the integer.

@@ -221,33 +221,37 @@ fn leads_out(segment: &str) -> bool {
 
 /// Returns a header value that HTTP clients do not print.
 fn sensitive_value(key: &str, text: &str) -> Result<HeaderValue, SourceError> {
-    let invalid = |_| SourceError::setting(key, "contains characters that a header cannot hold");
-    let mut value = HeaderValue::from_bytes(text.as_bytes()).map_err(invalid)?;
+    let mut value = HeaderValue::from_bytes(text.as_bytes())
+        .map_err(|_| SourceError::setting(key, "contains characters that a header cannot hold"))?;
     value.set_sensitive(true);
     Ok(value)
 }
 
 fn parse_headers(settings: &SourceSettings) -> Result<HeaderMap, SourceError> {
     let headers: BTreeMap<String, String> = settings.json("headers")?;
-    let invalid =
-        |name: &str| SourceError::setting("headers", format!("`{name}` is not a valid header"));
-    let parse = |(name, value): (&String, &String)| {
-        let header = HeaderName::try_from(name)
-            .ok()
-            .zip(HeaderValue::from_bytes(value.as_bytes()).ok());
-        header.ok_or_else(|| invalid(name))
-    };
-    headers.iter().map(parse).collect()
+    headers
+        .iter()
+        .map(|(name, value)| {
+            let header = HeaderName::try_from(name)
+                .ok()
+                .zip(HeaderValue::from_bytes(value.as_bytes()).ok());
+            header.ok_or_else(|| {
+                SourceError::setting("headers", format!("`{name}` is not a valid header"))
+            })
+        })
+        .collect()
 }
 
 /// Refuses another `Host` from a tenant. A gateway that serves several hosts would forward the request to a server that
 /// the guard has not checked.
 fn refuse_other_host(settings: &SourceSettings, headers: &HeaderMap) -> Result<(), SourceError> {
-    let is_host = |name: &str| name.eq_ignore_ascii_case(HOST.as_str());
     if *settings.guard() == AddressGuard::AllowAll {
         return Ok(());
     }
-    if headers.contains_key(HOST) || settings.text("token_header").is_some_and(is_host) {
+    let has_token_in_host = settings
+        .text("token_header")
+        .is_some_and(|name| name.eq_ignore_ascii_case(HOST.as_str()));
+    if headers.contains_key(HOST) || has_token_in_host {
         return Err(SourceError::setting(
             "headers",
             "sources of tenants cannot set `Host`",

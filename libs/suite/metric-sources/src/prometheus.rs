@@ -189,10 +189,11 @@ impl Prometheus {
         let series = self.ask(query, Some(self.max_age)).await?;
         if !series.is_empty() {
             // `… or vector(0)` turns an empty answer into a series without labels.
-            let is_default = |one: &Series| {
-                one.metric.is_empty() && one.value.number().is_ok_and(|value| value == 0.0)
-            };
-            if query.contains("vector(") && series.iter().all(is_default) {
+            let is_default = query.contains("vector(")
+                && series.iter().all(|one| {
+                    one.metric.is_empty() && one.value.number().is_ok_and(|value| value == 0.0)
+                });
+            if is_default {
                 self.check_targets(query).await?;
             }
             return Ok(series);

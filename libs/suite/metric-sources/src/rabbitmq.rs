@@ -140,10 +140,12 @@ impl Source for RabbitMq {
             return Ok(Duration::ZERO);
         }
         let queues = self.list_queues(vhost(query), false).await?;
-        let is_late =
-            |queue: &Queue| queue.reports_late() || queue.may_have_held_messages().unwrap_or(true);
         let matching = select_queues(&queues, query.setting("queue"), false);
-        let is_current = matching.is_ok_and(|matching| !matching.into_iter().any(is_late));
+        let is_current = matching.is_ok_and(|matching| {
+            !matching
+                .into_iter()
+                .any(|queue| queue.reports_late() || queue.may_have_held_messages().unwrap_or(true))
+        });
         Ok(if is_current {
             Duration::ZERO
         } else {

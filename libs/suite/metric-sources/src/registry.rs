@@ -65,14 +65,17 @@ impl Sources {
         definitions: impl IntoIterator<Item = (SourceDefinition, SourceOwner)>,
         connections: &Connections,
     ) -> Self {
-        let open = |(definition, owner): (SourceDefinition, SourceOwner)| {
-            (
-                definition.name.clone(),
-                OpenSource::new(factories, definition, owner, connections),
-            )
-        };
+        let sources = definitions
+            .into_iter()
+            .map(|(definition, owner)| {
+                (
+                    definition.name.clone(),
+                    OpenSource::new(factories, definition, owner, connections),
+                )
+            })
+            .collect();
         Self {
-            sources: definitions.into_iter().map(open).collect(),
+            sources,
             cache: QueryCache::default(),
         }
     }
@@ -128,12 +131,8 @@ impl Sources {
     }
 
     async fn ask(&self, query: &Query) -> Measurement {
-        let outcome = |measurement: &Measurement| match measurement {
-            Measurement::Value(_) | Measurement::PartialAverage { .. } => "value",
-            Measurement::Missing(_) => "missing",
-        };
         let answer = match self.find(query) {
-            Ok(source) => source.run(source.source.measure(query), outcome).await,
+            Ok(source) => source.run(source.source.measure(query), name_outcome).await,
             Err(reason) => Err(reason),
         };
         answer.unwrap_or_else(Measurement::Missing)
@@ -143,6 +142,14 @@ impl Sources {
         self.sources
             .get(&query.source)
             .ok_or_else(|| SourceError::UnknownSource(query.source.clone()).into())
+    }
+}
+
+/// Returns the label under which the metrics count a measurement.
+fn name_outcome(measurement: &Measurement) -> &'static str {
+    match measurement {
+        Measurement::Value(_) | Measurement::PartialAverage { .. } => "value",
+        Measurement::Missing(_) => "missing",
     }
 }
 

@@ -12,11 +12,14 @@ pub(super) fn check_settings(
     definition: &SourceDefinition,
     tenant: Option<&str>,
 ) -> Result<(), InvalidSetting> {
+    // A URL in a Secret, a file or a variable is checked when it is read.
+    if definition.credentials.contains_key(URL_KEY) {
+        return Ok(());
+    }
     let factory = BUILT_IN
         .iter()
         .find(|factory| factory.source_type.name == definition.source_type);
-    // A URL in a Secret, a file or a variable is checked when it is read.
-    let Some(factory) = factory.filter(|_| !definition.credentials.contains_key(URL_KEY)) else {
+    let Some(factory) = factory else {
         return Ok(());
     };
     let owner = tenant.map_or(SourceOwner::Administrator, |name| SourceOwner::Tenant {
@@ -38,7 +41,10 @@ pub(super) fn check_settings(
 pub(super) fn check_quantity(source_type: &str, query: &Query, text: &str) -> Option<Problem> {
     let is_milli = text.ends_with('m');
     if source_type != kubernetes_metrics::TYPE.name {
-        let number = parse_quantity(text).filter(|_| is_milli)?;
+        if !is_milli {
+            return None;
+        }
+        let number = parse_quantity(text)?;
         let message = format!(
             "`m` means thousandths here, not minutes or millions; write {number} if you mean that"
         );

@@ -43,7 +43,6 @@ struct Total {
 impl SearchAnswer {
     /// Refuses an answer that lacks the documents of some shards or clusters.
     pub(super) fn check_complete(self) -> Result<Self, SourceError> {
-        let count_clusters = |state: &str| self.clusters[state].as_u64().unwrap_or_default();
         let reason = if self.shards.failed > 0 {
             let message = self
                 .shards
@@ -57,7 +56,7 @@ impl SearchAnswer {
             )
         } else if ["skipped", "partial", "failed"]
             .into_iter()
-            .any(|state| count_clusters(state) > 0)
+            .any(|state| self.clusters[state].as_u64().unwrap_or_default() > 0)
         {
             "a cluster was skipped or did not answer in full".to_owned()
         } else if self.timed_out {
@@ -98,20 +97,6 @@ impl SearchAnswer {
                 "more than {MAX_PODS} pods"
             )));
         }
-        let read = |bucket: &Value| {
-            let pod = bucket["key"].as_str().ok_or_else(|| {
-                SourceError::UnexpectedAnswer(
-                    "a pod's name is not text; choose a keyword field".to_owned(),
-                )
-            })?;
-            let documents = bucket["doc_count"].as_u64().unwrap_or_default();
-            Ok((
-                pod.to_owned(),
-                search
-                    .read_value(documents, find_aggregation(bucket))
-                    .unwrap_or(f64::NAN),
-            ))
-        };
         let buckets = pods["buckets"]
             .as_array()
             .map(Vec::as_slice)
@@ -122,19 +107,28 @@ impl SearchAnswer {
                 "no document has the field `{field}`; check `pod_label`"
             )));
         }
-        Ok(add_up_pods(
-            buckets
-                .iter()
-                .map(read)
-                .collect::<Result<Vec<_>, SourceError>>()?,
-        ))
+        let mut values = Vec::new();
+        for bucket in buckets {
+            let pod = bucket["key"].as_str().ok_or_else(|| {
+                SourceError::UnexpectedAnswer(
+                    "a pod's name is not text; choose a keyword field".to_owned(),
+                )
+            })?;
+            let documents = bucket["doc_count"].as_u64().unwrap_or_default();
+            let value = search
+                .read_value(documents, find_aggregation(bucket))
+                .unwrap_or(f64::NAN);
+            values.push((pod.to_owned(), value));
+        }
+        Ok(add_up_pods(values))
     }
 }
 
 /// Returns the answer of the measure's aggregation. Returns `None` if no document has the field, because `sum` and
 /// `cardinality` answer 0 then.
 pub(super) fn find_aggregation(aggregations: &Value) -> Option<&Value> {
-    aggregations
-        .get("value")
-        .filter(|_| aggregations["counted"]["value"].as_u64() != Some(0))
+    if aggregations["counted"]["value"].as_u64() == Some(0) {
+        return None;
+    }
+    aggregations.get("value")
 }

@@ -176,24 +176,20 @@ pub(super) fn read_pods(found: &[&Value], pod_label: &str) -> Result<PodValues, 
     if let [Value::Object(pods)] = found
         && !pods.contains_key(pod_label)
     {
-        let read = |(pod, number): (&String, &Value)| {
-            (pod.clone(), parse_number(number).unwrap_or(f64::NAN))
-        };
-        return Ok(pods.iter().map(read).collect());
-    }
-    let read = |entry: &&Value| match entry.get(pod_label).and_then(Value::as_str) {
-        Some(pod) => Ok((
-            pod.to_owned(),
-            parse_number(&entry["value"]).unwrap_or(f64::NAN),
-        )),
-        None => Err(SourceError::UnexpectedAnswer(format!(
-            "an entry has no text in `{pod_label}`"
-        ))),
-    };
-    Ok(add_up_pods(
-        found
+        return Ok(pods
             .iter()
-            .map(read)
-            .collect::<Result<Vec<_>, SourceError>>()?,
-    ))
+            .map(|(pod, number)| (pod.clone(), parse_number(number).unwrap_or(f64::NAN)))
+            .collect());
+    }
+    let mut values = Vec::new();
+    for entry in found {
+        let Some(pod) = entry.get(pod_label).and_then(Value::as_str) else {
+            return Err(SourceError::UnexpectedAnswer(format!(
+                "an entry has no text in `{pod_label}`"
+            )));
+        };
+        let value = parse_number(&entry["value"]).unwrap_or(f64::NAN);
+        values.push((pod.to_owned(), value));
+    }
+    Ok(add_up_pods(values))
 }

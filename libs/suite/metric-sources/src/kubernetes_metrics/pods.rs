@@ -119,10 +119,6 @@ impl Pod {
             );
             SourceError::setting("measure", reason)
         };
-        let request_of = |container: &Container| {
-            let request = container.resources.requests.get(resource);
-            request.ok_or_else(|| refuse(format!("the container `{}`", container.name)))
-        };
         let sidecars = self
             .spec
             .init_containers
@@ -135,7 +131,10 @@ impl Pod {
                 .containers
                 .iter()
                 .chain(sidecars)
-                .map(request_of)
+                .map(|container| {
+                    let request = container.resources.requests.get(resource);
+                    request.ok_or_else(|| refuse(format!("the container `{}`", container.name)))
+                })
                 .sum::<Result<f64, _>>()?,
         };
         if request > 0.0 {

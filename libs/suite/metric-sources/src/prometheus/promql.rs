@@ -81,8 +81,9 @@ fn parse_type(code: String) -> Result<ValueType, String> {
     if has_impossible_length(&code) {
         return unchecked();
     }
-    let parse = move || parser::parse(&code).map(|expression| expression.value_type());
-    let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn(parse);
+    let thread = thread::Builder::new()
+        .stack_size(STACK_BYTES)
+        .spawn(move || parser::parse(&code).map(|expression| expression.value_type()));
     thread
         .ok()
         .and_then(|thread| thread.join().ok())
@@ -114,8 +115,9 @@ fn has_impossible_length(code: &str) -> bool {
 /// Returns true if a masked query contains what only some servers know: their keywords, names with dots, with escapes
 /// or in other scripts, or a computed range.
 fn has_extensions(code: &str) -> bool {
-    let is_foreign =
-        |character: char| character == '\\' || (character.is_alphabetic() && !character.is_ascii());
+    let has_foreign_character = code.contains(|character: char| {
+        character == '\\' || (character.is_alphabetic() && !character.is_ascii())
+    });
     let mut words = code.split(|character: char| !character.is_alphanumeric() && character != '_');
     let mut ranges = code
         .split('[')
@@ -123,11 +125,11 @@ fn has_extensions(code: &str) -> bool {
         .filter_map(|rest| rest.split_once(']'));
     let mut names =
         code.split(|character: char| !character.is_alphanumeric() && !"_:.".contains(character));
-    let has_dot = |name: &str| {
+    let has_dotted_name = names.any(|name| {
         name.starts_with(|first: char| first.is_alphabetic() || first == '_') && name.contains('.')
-    };
-    code.contains(is_foreign)
-        || names.any(has_dot)
+    });
+    has_foreign_character
+        || has_dotted_name
         || words.any(|word| {
             OTHER_KEYWORDS
                 .iter()

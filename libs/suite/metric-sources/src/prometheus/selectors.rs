@@ -38,7 +38,9 @@ pub(super) fn find_selectors(query: &str) -> Vec<String> {
     let tokens = split_tokens(query);
     let mut tokens = tokens.iter().copied().peekable();
     let mut selectors = Vec::new();
-    while let Some(token) = tokens.next().filter(|_| selectors.len() < MAX_SELECTORS) {
+    while selectors.len() < MAX_SELECTORS
+        && let Some(token) = tokens.next()
+    {
         let next = tokens.peek().copied().unwrap_or_default();
         let is_call = next == "(" || is_one_of(next, &["by", "without"]);
         let mut selector = String::new();

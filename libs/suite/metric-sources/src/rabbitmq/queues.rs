@@ -149,7 +149,9 @@ pub(super) fn select_queues<'q>(
         .filter(|queue| matches_pattern(pattern, &queue.name));
     let (selected, streams): (Vec<&Queue>, Vec<&Queue>) =
         matching.partition(|queue| with_streams || !queue.is_stream());
-    if let Some(stream) = streams.first().filter(|_| selected.is_empty()) {
+    if selected.is_empty()
+        && let Some(stream) = streams.first()
+    {
         let reason = format!(
             "`{}` is a stream, which has no number of waiting messages",
             stream.name

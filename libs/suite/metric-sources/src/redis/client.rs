@@ -101,10 +101,12 @@ impl RedisClient {
                 Ok(value) => return Ok((address, value)),
                 Err(error) => error,
             };
-            let next = error
-                .redirect_address()
-                .filter(|_| redirects < MAX_REDIRECTS);
-            let Some(next) = next else { return Err(error) };
+            if redirects >= MAX_REDIRECTS {
+                return Err(error);
+            }
+            let Some(next) = error.redirect_address() else {
+                return Err(error);
+            };
             (address, asking) = (next, error.refusal() == Some(ServerErrorKind::Ask));
             redirects += 1;
         }
@@ -112,14 +114,16 @@ impl RedisClient {
 
     fn find_node(&self, address: &Address) -> Arc<Node> {
         let mut nodes = self.nodes.lock();
-        let create = || {
-            Arc::new(Node::new(
-                address.clone(),
-                self.connector.clone(),
-                self.server_timeout,
-            ))
-        };
-        nodes.entry(address.clone()).or_insert_with(create).clone()
+        nodes
+            .entry(address.clone())
+            .or_insert_with(|| {
+                Arc::new(Node::new(
+                    address.clone(),
+                    self.connector.clone(),
+                    self.server_timeout,
+                ))
+            })
+            .clone()
     }
 }
 

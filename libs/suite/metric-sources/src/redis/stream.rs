@@ -29,25 +29,22 @@ pub(super) fn read_group(
     }
     // Redis 6 has no lag, and later versions cannot compute it after some entries were deleted.
     let lag = read::<Option<u64>>(&group, "lag").flatten();
-    let unknown = || {
+    lag.map(|count| count as f64).ok_or_else(|| {
         SourceError::UnexpectedAnswer(format!(
             "the server does not know the lag of the group `{name}`"
         ))
-    };
-    lag.map(|count| count as f64).ok_or_else(unknown)
+    })
 }
 
 /// Returns the pending entries by consumer.
 pub(super) fn read_consumers(consumers: Vec<Entry>) -> Result<PodValues, SourceError> {
-    let read_one = |consumer: &Entry| {
-        Some((
-            read(consumer, "name")?,
-            read::<u64>(consumer, "pending")? as f64,
-        ))
-    };
     consumers
         .iter()
-        .map(|consumer| read_one(consumer).ok_or_else(unexpected))
+        .map(|consumer| {
+            let name = read::<String>(consumer, "name").ok_or_else(unexpected)?;
+            let pending = read::<u64>(consumer, "pending").ok_or_else(unexpected)?;
+            Ok((name, pending as f64))
+        })
         .collect()
 }
 

@@ -198,9 +198,10 @@ impl Controller {
         let rules = Arc::new(LoadedRules { set, sources });
         self.memories.add_claims(rules.set.claimed.keys());
         self.rules.store(rules.clone());
-        let may_exist =
-            |name: &str| rules.set.rules.contains_key(name) || reader.may_have_unread_rule(name);
-        self.memories.mark_removed(may_exist, Timestamp::now());
+        self.memories.mark_removed(
+            |name| rules.set.rules.contains_key(name) || reader.may_have_unread_rule(name),
+            Timestamp::now(),
+        );
         self.states
             .lock()
             .retain(|name, _| rules.set.rules.contains_key(name));

@@ -238,9 +238,10 @@ impl Recorder {
             (block.start, block.recording.copy_matching(&is_wanted))
         };
         // Blocks of earlier leaders may begin after the current one.
-        let is_wanted_block =
-            |block: &RecordingBlock| may_reach(block, since) && block.start != start;
-        let blocks = blocks.into_iter().filter(is_wanted_block).collect();
+        let blocks = blocks
+            .into_iter()
+            .filter(|block| may_reach(block, since) && block.start != start)
+            .collect();
         let mut all = self.read_blocks(blocks, &is_wanted).await?;
         append(&mut all, own, &is_wanted)?;
         Ok(all)

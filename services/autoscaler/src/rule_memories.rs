@@ -147,8 +147,9 @@ impl RuleMemories {
                 .removed
                 .is_none_or(|since| now.duration_since(since) < KEPT_AFTER_REMOVAL)
         });
-        let has_changed = before != state.content.rules;
-        state.changes += u64::from(has_changed);
+        if before != state.content.rules {
+            state.changes += 1;
+        }
     }
 
     /// Forgets the matching rules if they are removed, also in the older stored states. Returns `false` if a write takes
@@ -204,8 +205,9 @@ impl RuleMemories {
     /// Forgets a workload whose claim was removed.
     pub fn forget_claim(&self, workload: &WorkloadRef) {
         let mut state = self.state.lock();
-        let is_known = state.content.claimed.remove(workload);
-        state.changes += u64::from(is_known);
+        if state.content.claimed.remove(workload) {
+            state.changes += 1;
+        }
     }
 
     /// Stores changes until another leader has stored its own state.

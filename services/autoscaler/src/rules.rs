@@ -173,8 +173,10 @@ impl RuleReader {
         if self.built_in.is_empty() {
             return false;
         }
-        let new = || RuleText::new("built-in rules".to_owned(), &BTreeMap::new());
-        let text = self.texts.entry(TextKey::BuiltIn).or_insert_with(new);
+        let text = self
+            .texts
+            .entry(TextKey::BuiltIn)
+            .or_insert_with(|| RuleText::new("built-in rules".to_owned(), &BTreeMap::new()));
         text.update(Ok(self.built_in.as_bytes().to_vec()), None, &self.catalog)
     }
 
@@ -226,11 +228,14 @@ impl RuleReader {
 
     /// Returns the known entries in namespaces whose ConfigMaps could not be listed.
     fn find_unlisted_entries(&self) -> Vec<TextKey> {
-        let is_unlisted = |key: &&TextKey| {
-            key.namespace()
-                .is_some_and(|namespace| !self.is_listed(namespace))
-        };
-        self.texts.keys().filter(is_unlisted).cloned().collect()
+        self.texts
+            .keys()
+            .filter(|key| {
+                key.namespace()
+                    .is_some_and(|namespace| !self.is_listed(namespace))
+            })
+            .cloned()
+            .collect()
     }
 
     async fn find_scope(&mut self, namespace: &str, sources: &[SourceDefinition]) -> TenantScope {

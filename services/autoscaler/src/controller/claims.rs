@@ -52,13 +52,12 @@ impl Controller {
     /// rule that may exist, but could not be read, stays.
     pub(super) async fn remove_outdated_claims(&self, reader: &RuleReader) {
         let rules = self.rules();
-        let is_unread =
-            |name: &str| !rules.set.rules.contains_key(name) && reader.may_have_unread_rule(name);
-        let unread = self.memories.find_workloads(is_unread);
-        let is_outdated = |workload: &WorkloadRef| {
+        let unread = self.memories.find_workloads(|name| {
+            !rules.set.rules.contains_key(name) && reader.may_have_unread_rule(name)
+        });
+        let outdated = self.memories.find_claims(|workload| {
             !rules.set.claimed.contains_key(workload) && !unread.contains(workload)
-        };
-        let outdated = self.memories.find_claims(is_outdated);
+        });
         if outdated.is_empty() {
             return;
         }

@@ -3,7 +3,7 @@
 use std::{collections::HashSet, time::Duration};
 
 use bootstrap::{ChangeWatch, Periodic};
-use scaling::{Query, Recording};
+use scaling::Query;
 use task_records::TENANT_CHANGES;
 use tokio_util::sync::CancellationToken;
 
@@ -56,23 +56,28 @@ impl Controller {
             .flat_map(|rule| rule.queries())
             .map(AsRef::as_ref)
             .collect();
-        // A query does not say who has sent it to a shared source.
-        let may_be_own = |query: &Query| {
-            let source = rules.set.sources.get(&query.source);
-            is_own(&query.source)
-                || query
-                    .workload
-                    .as_ref()
-                    .is_some_and(|workload| workload.namespace == namespace)
-                || source.is_some_and(|(source, _)| {
-                    source.shared_with.iter().any(|name| name == namespace)
-                })
-        };
-        let erase = |recording: &mut Recording| {
-            recording.retain_queries(|query| used.contains(query) || !may_be_own(query));
-            recording.retain_decisions(|decision| !is_own(&decision.rule));
-        };
-        self.dependencies.recorder.edit_recordings(erase).await?;
+        self.dependencies
+            .recorder
+            .edit_recordings(|recording| {
+                recording.retain_queries(|query| {
+                    if used.contains(query) {
+                        return true;
+                    }
+                    // A query does not say who has sent it to a shared source.
+                    let source = rules.set.sources.get(&query.source);
+                    let may_be_own = is_own(&query.source)
+                        || query
+                            .workload
+                            .as_ref()
+                            .is_some_and(|workload| workload.namespace == namespace)
+                        || source.is_some_and(|(source, _)| {
+                            source.shared_with.iter().any(|name| name == namespace)
+                        });
+                    !may_be_own
+                });
+                recording.retain_decisions(|decision| !is_own(&decision.rule));
+            })
+            .await?;
         if !self.memories.erase_removed(is_own, STORE_TIMEOUT).await {
             return Err(blobs::Error::Unavailable(
                 "the state of the rules was not stored".to_owned(),

@@ -183,10 +183,10 @@ impl Controller {
         memory: &mut RuleMemory,
         workload: &Workload,
     ) -> Result<(), ClusterError> {
-        let Some(at) = workload
-            .set_by_hand_at
-            .filter(|_| workload.state.replicas > 0)
-        else {
+        if workload.state.replicas == 0 {
+            return Ok(());
+        }
+        let Some(at) = workload.set_by_hand_at else {
             return Ok(());
         };
         // If the last round has seen zero, `decide` knows whether a person or the rule had set it.
@@ -326,16 +326,16 @@ fn recover_step(memory: &mut RuleMemory, workload: &Workload) {
 
 /// Returns explanations for metrics that have no value now, but had one in the round before.
 fn find_new_gaps(before: &LatestRound, decision: &Decision) -> Vec<String> {
-    let was_missing = |name: &str| {
-        let mut metrics = before
-            .decision
-            .iter()
-            .flat_map(|recorded| &recorded.decision.metrics);
-        metrics.any(|proposal| proposal.name == name && proposal.is_missing())
-    };
+    let missing_before: Vec<_> = before
+        .decision
+        .iter()
+        .flat_map(|recorded| &recorded.decision.metrics)
+        .filter(|proposal| proposal.is_missing())
+        .map(|proposal| &proposal.name)
+        .collect();
     let gaps = decision
         .metrics
         .iter()
-        .filter(|proposal| proposal.is_missing() && !was_missing(&proposal.name));
+        .filter(|proposal| proposal.is_missing() && !missing_before.contains(&&proposal.name));
     gaps.map(|proposal| proposal.text.clone()).collect()
 }

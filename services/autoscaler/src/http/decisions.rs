@@ -40,12 +40,11 @@ pub async fn list_decisions(
     require_scope_or_admin(&caller, Scope::Read)?;
     let found = autoscaler.find_rule(&caller, &name)?;
     let start = period.start()?;
-    let is_own = |one: &RecordedDecision| one.rule == found.name;
     let mut decisions = autoscaler
         .0
         .dependencies
         .recorder
-        .read_decisions(start, MAX_DECISIONS, is_own)
+        .read_decisions(start, MAX_DECISIONS, |one| one.rule == found.name)
         .await?;
     if decisions.is_empty() {
         let current = found.controller.state_of(&found.name).latest().decision;

@@ -9,7 +9,7 @@ use bootstrap::{
     },
 };
 use scaling::api::ScalingOverview;
-use task_model::{Problem, access::Scope};
+use task_model::access::Scope;
 
 use super::{may_see, require_scope_or_admin, rule_status::describe_rule};
 use crate::Autoscaler;
@@ -37,16 +37,16 @@ pub async fn list_rules(
         .values()
         .filter(|rule| may_see(&caller, rule));
     // Files of tenants are named `namespace/ConfigMap/entry`. A problem of all ConfigMaps names only the namespace.
-    let is_own = |problem: &&Problem| {
+    let problems = rules.set.problems.iter().filter(|problem| {
         let namespace = problem.file.split('/').next().unwrap_or_default();
         caller.scopes.contains(&Scope::Admin)
             || (!namespace.is_empty()
                 && caller.tenant.namespaces.iter().any(|own| own == namespace))
-    };
+    });
     Ok(Json(ScalingOverview {
         rules: visible
             .map(|rule| describe_rule(&controller, rule))
             .collect(),
-        problems: rules.set.problems.iter().filter(is_own).cloned().collect(),
+        problems: problems.cloned().collect(),
     }))
 }

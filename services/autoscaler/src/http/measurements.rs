@@ -51,12 +51,13 @@ pub async fn list_measurements(
         .iter()
         .filter_map(|metric| Some((metric, &metric.inputs.first()?.query)))
         .collect();
-    let is_wanted = |query: &scaling::Query| queries.iter().any(|&(_, wanted)| **wanted == *query);
     let recording = autoscaler
         .0
         .dependencies
         .recorder
-        .read_recording(start, is_wanted)
+        .read_recording(start, |query| {
+            queries.iter().any(|&(_, wanted)| **wanted == *query)
+        })
         .await?;
     let width = Timestamp::now().duration_since(start) / MAX_POINTS;
     let series = queries.iter().map(|(metric, query)| {

@@ -35,16 +35,14 @@ pub async fn list_recent_decisions(
     require_scope_or_admin(&caller, Scope::Read)?;
     let rules = autoscaler.controller()?.rules();
     let start = period.start()?;
-    let is_visible = |decision: &RecordedDecision| {
-        let rule = rules.set.rules.get(&decision.rule);
-        rule.is_some_and(|rule| may_see(&caller, rule))
-    };
-    Ok(Json(
-        autoscaler
-            .0
-            .dependencies
-            .recorder
-            .read_decisions(start, MAX_DECISIONS, is_visible)
-            .await?,
-    ))
+    let decisions = autoscaler
+        .0
+        .dependencies
+        .recorder
+        .read_decisions(start, MAX_DECISIONS, |decision| {
+            let rule = rules.set.rules.get(&decision.rule);
+            rule.is_some_and(|rule| may_see(&caller, rule))
+        })
+        .await?;
+    Ok(Json(decisions))
 }

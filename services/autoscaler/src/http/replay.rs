@@ -16,7 +16,7 @@ use bootstrap::{
 };
 use jiff::Timestamp;
 use scaling::{
-    Recording, Rule,
+    Recording,
     replay::{ReplayReport, replay_schedule},
 };
 use serde::Deserialize;
@@ -111,14 +111,15 @@ fn replay_all(
     start_up: Duration,
 ) -> Vec<ReplayReport> {
     let now = Timestamp::now();
-    let replay = |rule: &Rule| {
-        if rule.metrics.is_empty() {
-            return replay_schedule(rule, recording, since, now, start_up);
-        }
-        scaling::replay(rule, recording, since, start_up)
-    };
     set.rules
         .values()
-        .map(|rule| replay(&rule.definition))
+        .map(|rule| {
+            let rule = &rule.definition;
+            if rule.metrics.is_empty() {
+                replay_schedule(rule, recording, since, now, start_up)
+            } else {
+                scaling::replay(rule, recording, since, start_up)
+            }
+        })
         .collect()
 }

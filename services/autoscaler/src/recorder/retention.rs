@@ -32,14 +32,18 @@ impl Retention {
     fn find_outdated(&self, blocks: &[RecordingBlock], now: Timestamp) -> Vec<RecordingBlock> {
         let newest = newest_versions(blocks);
         let mut total = 0_u64;
-        let is_outdated = |block: &&RecordingBlock| {
+        let mut outdated = Vec::new();
+        for block in blocks.iter().rev() {
             if !newest.contains(block) {
-                return true;
+                outdated.push(*block);
+                continue;
             }
             total = total.saturating_add(block.bytes);
-            total > self.bytes || now.duration_since(block.start) > self.age
-        };
-        blocks.iter().rev().filter(is_outdated).copied().collect()
+            if total > self.bytes || now.duration_since(block.start) > self.age {
+                outdated.push(*block);
+            }
+        }
+        outdated
     }
 }
 

@@ -152,8 +152,14 @@ impl RuleSet {
             }
             let mut rule = rule.clone();
             // Other names belong to sources that the administrator shares.
-            let owner = |source: &str| namespace.filter(|_| own.contains(&source));
-            rule.rename_sources(|source| full_name(owner(source), source));
+            rule.rename_sources(|source| {
+                let owner = if own.contains(&source) {
+                    namespace
+                } else {
+                    None
+                };
+                full_name(owner, source)
+            });
             let conflict = claim_workload(&mut self.claimed, &rule, &name);
             self.rules.insert(
                 name.clone(),

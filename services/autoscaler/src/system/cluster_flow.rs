@@ -137,15 +137,14 @@ impl Servers {
 
     async fn read_history(&self, end: i64) -> Result<Vec<Reading>, String> {
         let prometheus = self.prometheus.as_ref().ok_or(NO_PROMETHEUS)?;
-        let late = |_| {
-            format!(
-                "Prometheus did not answer within {} s",
-                PROMETHEUS_TIMEOUT.as_secs()
-            )
-        };
         timeout(PROMETHEUS_TIMEOUT, prometheus.read_history(end))
             .await
-            .map_err(late)?
+            .map_err(|_| {
+                format!(
+                    "Prometheus did not answer within {} s",
+                    PROMETHEUS_TIMEOUT.as_secs()
+                )
+            })?
             .map_err(|error| error.to_string())
     }
 

@@ -79,13 +79,12 @@ impl Prometheus {
     pub async fn read_history(&self, end: i64) -> Result<Vec<Reading>, PrometheusError> {
         let start = end - HISTORY_LENGTH.as_secs().cast_signed();
         let times = (start..=end).step_by(HISTORY_STEP.as_secs() as usize);
-        let create = |second| {
-            Some((
-                second,
-                Reading::new(Timestamp::from_second(second).ok()?, HISTORY_STEP),
-            ))
-        };
-        let mut readings: BTreeMap<i64, Reading> = times.filter_map(create).collect();
+        let mut readings: BTreeMap<i64, Reading> = times
+            .filter_map(|second| {
+                let at = Timestamp::from_second(second).ok()?;
+                Some((second, Reading::new(at, HISTORY_STEP)))
+            })
+            .collect();
         let asking = stream::iter(list_queries()).map(|query| async move {
             let from = if query.measure.has_history() {
                 start

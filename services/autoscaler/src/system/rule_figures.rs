@@ -16,7 +16,11 @@ impl Autoscaler {
             let metric = rule.definition.metrics.first()?;
             let latest = controller.state_of(&rule.name).latest();
             // A rule with a problem makes no new decisions, so its last one may be old.
-            let decision = latest.decision.filter(|_| latest.problem.is_none());
+            let decision = if latest.problem.is_none() {
+                latest.decision
+            } else {
+                None
+            };
             let value = decision.as_ref().and_then(|recorded| {
                 match recorded.decision.metrics.first()?.measurement {
                     Measurement::Value(value) => Some(value),

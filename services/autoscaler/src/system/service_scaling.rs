@@ -17,7 +17,8 @@ mod tests;
 /// Returns the scaling of each service, if Prometheus has metrics about HorizontalPodAutoscalers. They have the names of
 /// their services.
 pub fn read_scaling(reading: &Reading) -> Option<BTreeMap<&'static str, ServiceScaling>> {
-    let describe = |service| {
+    reading.list_parts(Measure::MaxReplicas).next()?;
+    let services = list_services().map(|service| {
         let [backlog, requests] = [Measure::BacklogTarget, Measure::RequestsTarget]
             .map(|measure| reading.get(measure, service));
         let scaling = match [Measure::MinReplicas, Measure::MaxReplicas]
@@ -30,28 +31,26 @@ pub fn read_scaling(reading: &Reading) -> Option<BTreeMap<&'static str, ServiceS
             [.., None] => ServiceScaling::Nothing,
         };
         (service, scaling)
-    };
-    reading
-        .list_parts(Measure::MaxReplicas)
-        .next()
-        .map(|_| list_services().map(describe).collect())
+    });
+    Some(services.collect())
 }
 
 /// Returns the scaling of each service, given all HorizontalPodAutoscalers of its namespace.
 pub fn describe_scaling(autoscalers: &[DynamicObject]) -> BTreeMap<&'static str, ServiceScaling> {
-    let describe = |service: &'static str| {
-        let Some(own) = autoscalers
-            .iter()
-            .find(|autoscaler| read_scaled_workload(&autoscaler.data).1 == service)
-        else {
-            return (service, ServiceScaling::Nothing);
-        };
-        (
-            service,
-            read_load_target(service, &own.data["spec"]).unwrap_or(ServiceScaling::Other),
-        )
-    };
-    list_services().map(describe).collect()
+    list_services()
+        .map(|service| {
+            let Some(own) = autoscalers
+                .iter()
+                .find(|autoscaler| read_scaled_workload(&autoscaler.data).1 == service)
+            else {
+                return (service, ServiceScaling::Nothing);
+            };
+            (
+                service,
+                read_load_target(service, &own.data["spec"]).unwrap_or(ServiceScaling::Other),
+            )
+        })
+        .collect()
 }
 
 fn read_load_target(service: &str, spec: &Value) -> Option<ServiceScaling> {

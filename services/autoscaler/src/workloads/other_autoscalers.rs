@@ -68,10 +68,9 @@ impl Workloads {
 
 fn find_target(autoscaler: DynamicObject, kind: AutoscalerKind) -> Option<(WorkloadRef, String)> {
     let (target, name) = read_scaled_workload(&autoscaler.data);
-    let is_target = |known: &WorkloadKind| target == known.as_str();
     let workload_kind = [WorkloadKind::Deployment, WorkloadKind::StatefulSet]
         .into_iter()
-        .find(is_target)?;
+        .find(|known| target == known.as_str())?;
     let workload = WorkloadRef {
         kind: workload_kind,
         namespace: autoscaler.metadata.namespace?,

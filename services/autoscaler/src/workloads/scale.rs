@@ -188,9 +188,11 @@ fn describe_workload(object: AnyWorkload) -> Workload {
         scaled_at: last_write
             .is_ours
             .then(|| last_write.at.unwrap_or_else(Timestamp::now)),
-        set_by_hand_at: last_write
-            .at
-            .filter(|_| last_write.writer == ReplicasWriter::Person),
+        set_by_hand_at: if last_write.writer == ReplicasWriter::Person {
+            last_write.at
+        } else {
+            None
+        },
         claimed_by: object
             .metadata
             .annotations

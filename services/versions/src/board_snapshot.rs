@@ -202,9 +202,9 @@ impl BoardInput<'_> {
     /// Lists the tenant's workloads of a service.
     pub fn list_workloads(&self, service: &Name) -> Vec<OwnWorkload<'_>> {
         let reported = self.index_reports();
-        let is_wanted =
-            |one: &OwnWorkload<'_>| reported.find_service(one.workload).as_ref() == Some(service);
-        self.own_workloads().filter(is_wanted).collect()
+        self.own_workloads()
+            .filter(|one| reported.find_service(one.workload).as_ref() == Some(service))
+            .collect()
     }
 
     /// Groups the tenant's workloads by service.
@@ -248,8 +248,9 @@ impl BoardInput<'_> {
             .filter_map(|(environment, observed)| Some((environment, observed.as_ref()?)));
         watched.flat_map(move |(environment, observed)| {
             let problems = observed.worst_problems();
-            let is_own = move |key: &WorkloadKey| owners.find_owner(&key.namespace) == Some(tenant);
-            let own = observed.workloads().filter(move |(key, _)| is_own(key));
+            let own = observed
+                .workloads()
+                .filter(move |(key, _)| owners.find_owner(&key.namespace) == Some(tenant));
             own.map(move |(key, workload)| {
                 let problem = problems.get(key).copied();
                 OwnWorkload {

@@ -72,14 +72,16 @@ impl PodSpec {
             .filter_map(|Container { name, image }| {
                 let image = image.as_deref()?;
                 let image_name = ImageRef::parse(image).name();
-                let is_sidecar = |part: &&str| name.contains(*part) || image_name.contains(*part);
                 let evidence = if annotated == Some(name) {
                     MainEvidence::Annotation
                 } else if names.contains(&image_name) {
                     MainEvidence::ImageName
                 } else if names.contains(&name.as_str()) {
                     MainEvidence::ContainerName
-                } else if SIDECAR_NAMES.iter().any(is_sidecar) {
+                } else if SIDECAR_NAMES
+                    .iter()
+                    .any(|part| name.contains(*part) || image_name.contains(*part))
+                {
                     MainEvidence::SidecarName
                 } else {
                     MainEvidence::None

@@ -122,10 +122,12 @@ fn parse_namespaces(text: &str) -> anyhow::Result<Vec<(&str, Option<&str>)>> {
         .split('+')
         .map(str::trim)
         .filter(|name| !name.is_empty());
-    let split = |name| {
-        str::split_once(name, '@').map_or((name, None), |(name, context)| (name, Some(context)))
-    };
-    let namespaces: Vec<_> = names.map(split).collect();
+    let namespaces: Vec<_> = names
+        .map(|name| match name.split_once('@') {
+            Some((name, context)) => (name, Some(context)),
+            None => (name, None),
+        })
+        .collect();
     // The board identifies the workloads of an environment by namespace and name, not by cluster.
     let mut known = BTreeSet::new();
     if let Some((name, _)) = namespaces

@@ -135,9 +135,10 @@ impl Histories {
             // If an earlier attempt was overtaken, it stored this change, but another process stored a newer history
             // right after it. If the newer history contains the change, as usual, the current attempt adds nothing.
             // Then the answer of the earlier attempt is returned.
-            let answer = overtaken_answer
-                .filter(|_| history.deployments().eq(before.deployments()))
-                .unwrap_or(answer);
+            let answer = match overtaken_answer {
+                Some(earlier) if history.deployments().eq(before.deployments()) => earlier,
+                _ => answer,
+            };
             if history == before {
                 return Ok(answer);
             }

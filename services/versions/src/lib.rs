@@ -274,16 +274,16 @@ impl Versions {
 fn create_environments(parts: &[EnvironmentPart]) -> Vec<(Name, Option<ObservedEnvironment>)> {
     let mut names: Vec<_> = parts.iter().map(|part| &part.name).collect();
     names.dedup();
-    let create = |name: &Name| {
-        let watched = parts
-            .iter()
-            .filter(|part| part.name == *name && part.cluster.is_some());
-        let scopes: Vec<_> = watched.flat_map(watcher::list_scopes).collect();
-        (!scopes.is_empty()).then(|| ObservedEnvironment::new(scopes))
-    };
     names
         .into_iter()
-        .map(|name| (name.clone(), create(name)))
+        .map(|name| {
+            let watched = parts
+                .iter()
+                .filter(|part| part.name == *name && part.cluster.is_some());
+            let scopes: Vec<_> = watched.flat_map(watcher::list_scopes).collect();
+            let observed = (!scopes.is_empty()).then(|| ObservedEnvironment::new(scopes));
+            (name.clone(), observed)
+        })
         .collect()
 }
 

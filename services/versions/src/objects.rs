@@ -278,7 +278,7 @@ pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> Runni
         stall: find_stall(spec, &status, changed),
         is_progressing: is_progressing(&status),
         template_changed: changed,
-        images_changed: changed.filter(|_| !has_images_of_pods),
+        images_changed: if has_images_of_pods { None } else { changed },
         incomplete_since: None,
         trial: None,
     }
@@ -401,14 +401,13 @@ fn is_progressing(status: &WorkloadStatus) -> bool {
 
 /// Returns the time of the last write by somebody who set a part of the pod template.
 fn find_template_change(entries: &[ManagedFieldsEntry]) -> Option<Timestamp> {
-    let has_template = |entry: &&ManagedFieldsEntry| {
-        let fields = entry.fields_v1.as_ref();
-        entry.subresource.is_none()
-            && fields.is_some_and(|fields| !fields.0["f:spec"]["f:template"].is_null())
-    };
     entries
         .iter()
-        .filter(has_template)
+        .filter(|entry| {
+            let fields = entry.fields_v1.as_ref();
+            entry.subresource.is_none()
+                && fields.is_some_and(|fields| !fields.0["f:spec"]["f:template"].is_null())
+        })
         .filter_map(|entry| Some(from_kube_time(entry.time.as_ref()?.0)))
         .max()
 }

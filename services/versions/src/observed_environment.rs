@@ -100,11 +100,11 @@ impl ObservedEnvironment {
         now: Timestamp,
     ) {
         self.pending.remove(scope);
-        let is_covered =
-            |key: &WorkloadKey| Some(key.kind) == scope.kind && scope.covers(&key.namespace);
         let listed_keys: BTreeSet<_> = listed.iter().map(|(key, _)| key.clone()).collect();
-        self.workloads
-            .retain(|key, _| !is_covered(key) || listed_keys.contains(key));
+        self.workloads.retain(|key, _| {
+            let is_covered = Some(key.kind) == scope.kind && scope.covers(&key.namespace);
+            !is_covered || listed_keys.contains(key)
+        });
         for (key, workload) in listed {
             self.set_workload(key, workload, now);
         }
@@ -192,12 +192,10 @@ impl ObservedEnvironment {
     /// Sets or removes a pod. Returns true if the board may change.
     pub fn set_pod(&mut self, key: PodKey, pod: Option<ObservedPod>) -> bool {
         let known = self.pods.get(&key);
-        let Some(owner) = pod
-            .as_ref()
-            .or(known)
-            .filter(|_| known != pod.as_ref())
-            .map(|pod| pod.owner.clone())
-        else {
+        if known == pod.as_ref() {
+            return false;
+        }
+        let Some(owner) = pod.as_ref().or(known).map(|pod| pod.owner.clone()) else {
             return false;
         };
         match pod {

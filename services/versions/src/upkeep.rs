@@ -122,12 +122,14 @@ impl Versions {
             .iter()
             .flat_map(|tenant| self.find_unreported(tenant));
         let changes = unreported.map(|(key, entries)| async move {
-            let insert_all = |history: &mut version_board::ServiceHistory| {
-                for (environment, entry) in &entries {
-                    history.insert(environment.clone(), entry.clone());
-                }
-            };
-            self.0.histories.change(&key, insert_all).await
+            self.0
+                .histories
+                .change(&key, |history| {
+                    for (environment, entry) in &entries {
+                        history.insert(environment.clone(), entry.clone());
+                    }
+                })
+                .await
         });
         let mut changes =
             stream::iter(changes.collect::<Vec<_>>()).buffer_unordered(CONCURRENT_CHANGES);

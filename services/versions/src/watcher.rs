@@ -121,11 +121,11 @@ pub fn list_scopes(part: &EnvironmentPart) -> Vec<WatchScope> {
             .map(|namespace| Some(namespace.as_str().into()))
             .collect(),
     };
-    let kinds = || ControllerKind::ALL.into_iter().map(Some).chain([None]);
     namespaces
         .iter()
         .flat_map(|namespace| {
-            kinds().map(|kind| WatchScope {
+            let kinds = ControllerKind::ALL.into_iter().map(Some).chain([None]);
+            kinds.map(|kind| WatchScope {
                 kind,
                 namespace: namespace.clone(),
             })
@@ -182,61 +182,39 @@ impl Watch<'_> {
                 ApiResource::from_gvk(&GroupVersionKind::gvk("argoproj.io", "v1alpha1", "Rollout"))
             }
         };
-        let describe = |object: WorkloadObject| WatchedWorkload {
-            key: WorkloadKey::new(kind, &object.metadata),
-            service: is_service(&object).then(|| describe_workload(kind, &object)),
-            copy: describe_copy(kind, &object),
-        };
-        let apply = |environment: &mut ObservedEnvironment,
-                     change: ObjectChange<WatchedWorkload>| match change {
-            ObjectChange::Replace(listed) => {
-                let copies = listed
-                    .iter()
-                    .filter_map(|one| one.copy.clone().map(|copy| (one.key.clone(), copy)));
-                environment.replace_copies(self.scope, copies.collect());
-                let services = listed
-                    .into_iter()
-                    .filter_map(|one| Some((one.key, one.service?)));
-                environment.replace_workloads(self.scope, services.collect(), Timestamp::now());
-                true
-            }
-            ObjectChange::Set(WatchedWorkload {
-                key,
-                service: Some(workload),
-                ..
-            }) => {
-                environment.set_copy(&key, None)
-                    | environment.set_workload(key, workload, Timestamp::now())
-            }
-            ObjectChange::Set(one) => {
-                environment.set_copy(&one.key, one.copy) | environment.remove_workload(&one.key)
-            }
-            ObjectChange::Remove(one) => {
-                environment.set_copy(&one.key, None) | environment.remove_workload(&one.key)
-            }
-        };
-        self.follow(&resource, describe, apply).await;
+        self.follow(
+            &resource,
+            |object: WorkloadObject| WatchedWorkload {
+                key: WorkloadKey::new(kind, &object.metadata),
+                service: is_service(&object).then(|| describe_workload(kind, &object)),
+                copy: describe_copy(kind, &object),
+            },
+            |environment, change| apply_workload_change(environment, self.scope, change),
+        )
+        .await;
     }
 
     async fn watch_pods(self) {
-        let describe = |pod: PodObject| {
-            let text = |text: &Option<String>| text.as_deref().unwrap_or_default().into();
-            let key = PodKey {
-                namespace: text(&pod.metadata.namespace),
-                name: text(&pod.metadata.name),
-            };
-            (key, describe_pod(&pod))
-        };
-        let apply = |environment: &mut ObservedEnvironment, change| match change {
-            ObjectChange::Replace(listed) => {
-                environment.replace_pods(self.scope, listed);
-                true
-            }
-            ObjectChange::Set((key, pod)) => environment.set_pod(key, pod),
-            ObjectChange::Remove((key, _)) => environment.set_pod(key, None),
-        };
-        self.follow(&ApiResource::erase::<Pod>(&()), describe, apply)
-            .await;
+        self.follow(
+            &ApiResource::erase::<Pod>(&()),
+            |pod: PodObject| {
+                let text = |text: &Option<String>| text.as_deref().unwrap_or_default().into();
+                let key = PodKey {
+                    namespace: text(&pod.metadata.namespace),
+                    name: text(&pod.metadata.name),
+                };
+                (key, describe_pod(&pod))
+            },
+            |environment, change| match change {
+                ObjectChange::Replace(listed) => {
+                    environment.replace_pods(self.scope, listed);
+                    true
+                }
+                ObjectChange::Set((key, pod)) => environment.set_pod(key, pod),
+                ObjectChange::Remove((key, _)) => environment.set_pod(key, None),
+            },
+        )
+        .await;
     }
 
     /// Applies every change of the scope's objects. `apply` returns true if the board may change.
@@ -330,6 +308,41 @@ impl Watch<'_> {
     }
 }
 
+/// Applies a change of the watched workloads, and returns whether the environment has changed.
+fn apply_workload_change(
+    environment: &mut ObservedEnvironment,
+    scope: &WatchScope,
+    change: ObjectChange<WatchedWorkload>,
+) -> bool {
+    match change {
+        ObjectChange::Replace(listed) => {
+            let copies = listed
+                .iter()
+                .filter_map(|one| one.copy.clone().map(|copy| (one.key.clone(), copy)));
+            environment.replace_copies(scope, copies.collect());
+            let services = listed
+                .into_iter()
+                .filter_map(|one| Some((one.key, one.service?)));
+            environment.replace_workloads(scope, services.collect(), Timestamp::now());
+            true
+        }
+        ObjectChange::Set(WatchedWorkload {
+            key,
+            service: Some(workload),
+            ..
+        }) => {
+            environment.set_copy(&key, None)
+                | environment.set_workload(key, workload, Timestamp::now())
+        }
+        ObjectChange::Set(one) => {
+            environment.set_copy(&one.key, one.copy) | environment.remove_workload(&one.key)
+        }
+        ObjectChange::Remove(one) => {
+            environment.set_copy(&one.key, None) | environment.remove_workload(&one.key)
+        }
+    }
+}
+
 /// Returns the next change, or `None` at the end of a healthy stream.
 async fn wait_for_change<K: Clone + Debug + DeserializeOwned, T>(
     watch: &mut ObjectWatch,
@@ -367,15 +380,14 @@ async fn list_objects<K: Clone + Debug + DeserializeOwned, T>(
         listed.extend(page.items.into_iter().map(describe));
         parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
         if parameters.continue_token.is_none() {
-            let missing = || WatchFailure {
-                status: None,
-                text: "the list has no resourceVersion".to_owned(),
-            };
             let version = page
                 .metadata
                 .resource_version
                 .filter(|version| !version.is_empty())
-                .ok_or_else(missing)?;
+                .ok_or_else(|| WatchFailure {
+                    status: None,
+                    text: "the list has no resourceVersion".to_owned(),
+                })?;
             return Ok((listed, version));
         }
     }

@@ -141,17 +141,18 @@ impl BoardFilter {
 
     fn matches(&self, row: &ServiceRow) -> bool {
         let has = |fits: fn(&VersionCell) -> bool| row.cells.values().any(fits);
-        let is_found = || {
-            contains(row.name.as_str(), &self.search)
-                || row.cells.iter().any(|(name, cell)| {
-                    contains(name.as_str(), &self.search)
-                        || texts(cell).any(|text| contains(&text, &self.search))
-                })
-        };
         !row.cells.is_empty()
             && (!self.problems || has(|cell| cell.state.is_problem()))
             && (!self.drift || has(|cell| cell.wanted.is_some()))
-            && (self.search.is_empty() || is_found())
+            && (self.search.is_empty() || self.matches_search(row))
+    }
+
+    fn matches_search(&self, row: &ServiceRow) -> bool {
+        contains(row.name.as_str(), &self.search)
+            || row.cells.iter().any(|(name, cell)| {
+                contains(name.as_str(), &self.search)
+                    || texts(cell).any(|text| contains(&text, &self.search))
+            })
     }
 }
 

@@ -143,13 +143,14 @@ impl Versions {
         let is_known = services
             .get(&key.service)
             .is_some_and(|known| known.summary.last_deployment(environment).is_some());
-        let count = || {
-            services
-                .values()
-                .map(|known| known.summary.count_needless_removals())
-                .sum::<usize>()
-        };
-        if is_known || count() < MAX_NEEDLESS_REMOVALS {
+        if is_known {
+            return Ok(());
+        }
+        let removals = services
+            .values()
+            .map(|known| known.summary.count_needless_removals())
+            .sum::<usize>();
+        if removals < MAX_NEEDLESS_REMOVALS {
             return Ok(());
         }
         Err(exceed_quota(format!(

@@ -252,9 +252,8 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                 .iter()
                 .flat_map(|message| message.steps.iter().copied())
                 .collect();
-            self.dispatcher
-                .recheck_held(&steps, age.filter(|_| !steps.is_empty()))
-                .await?;
+            let age = if steps.is_empty() { None } else { age };
+            self.dispatcher.recheck_held(&steps, age).await?;
         }
         Ok(late
             .into_iter()
@@ -321,7 +320,9 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                 ..record
             });
         }
-        if let Some(record) = state.joined.as_ref().filter(|_| !self.has_ended()) {
+        if let Some(record) = &state.joined
+            && !self.has_ended()
+        {
             self.tracker.add_join(record);
         }
         if self.is_discredited {

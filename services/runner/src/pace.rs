@@ -55,26 +55,28 @@ pub async fn issue_turns(task: &Task) -> ! {
     };
     let mut ticks = tokio::time::interval(rate.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut publish = async || -> Result<!> {
-        let queue = connect(task).await?;
-        loop {
-            ticks.tick().await;
-            let options = BasicPublishOptions::default();
-            let properties = BasicProperties::default();
-            limit_time(async {
-                queue
-                    .channel
-                    .basic_publish("".into(), TURN_QUEUE.into(), options, &[], properties)
-                    .await?
-                    .await
-            })
-            .await?;
-        }
-    };
     loop {
-        let Err(error) = publish().await;
+        let Err(error) = publish_turns(task, &mut ticks).await;
         eprintln!("RabbitMQ is not available, trying again: {error:#}");
         sleep(RETRY_PAUSE).await;
+    }
+}
+
+/// Publishes one turn per tick until the connection fails.
+async fn publish_turns(task: &Task, ticks: &mut tokio::time::Interval) -> Result<!> {
+    let queue = connect(task).await?;
+    loop {
+        ticks.tick().await;
+        let options = BasicPublishOptions::default();
+        let properties = BasicProperties::default();
+        limit_time(async {
+            queue
+                .channel
+                .basic_publish("".into(), TURN_QUEUE.into(), options, &[], properties)
+                .await?
+                .await
+        })
+        .await?;
     }
 }
 

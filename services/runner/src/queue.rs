@@ -273,24 +273,21 @@ impl Queue {
         let queue = IDLE_QUEUE.into();
         let exchange = IDLE_EXCHANGE.into();
         let arguments = FieldTable::default();
-        match is_idle {
-            true => {
-                limit_time(self.channel.queue_bind(
-                    queue,
-                    exchange,
-                    pod.into(),
-                    QueueBindOptions::default(),
-                    arguments,
-                ))
-                .await
-            }
-            false => {
-                limit_time(
-                    self.channel
-                        .queue_unbind(queue, exchange, pod.into(), arguments),
-                )
-                .await
-            }
+        if is_idle {
+            limit_time(self.channel.queue_bind(
+                queue,
+                exchange,
+                pod.into(),
+                QueueBindOptions::default(),
+                arguments,
+            ))
+            .await
+        } else {
+            limit_time(
+                self.channel
+                    .queue_unbind(queue, exchange, pod.into(), arguments),
+            )
+            .await
         }
     }
 

@@ -87,23 +87,15 @@ impl Task {
 
     /// Returns a variable that the user has given to the commands. Never one of the runner's own.
     pub fn read_user_variable(&self, name: &str) -> Option<String> {
-        match self
-            .spec
-            .run
-            .options
-            .secret
-            .iter()
-            .any(|secret| secret == name)
-        {
-            true => env::var(format!("{SECRET_PREFIX}{name}")).ok(),
-            false => self
-                .spec
-                .run
-                .options
+        let options = &self.spec.run.options;
+        if options.secret.iter().any(|secret| secret == name) {
+            env::var(format!("{SECRET_PREFIX}{name}")).ok()
+        } else {
+            options
                 .set
                 .iter()
                 .find(|(set, _)| set == name)
-                .map(|(_, value)| value.clone()),
+                .map(|(_, value)| value.clone())
         }
     }
 
@@ -114,10 +106,9 @@ impl Task {
             (ENDPOINT_VARIABLES[1], &run.options.s3_endpoint),
             (REGION_VARIABLES[1], &run.options.s3_region),
         ];
-        let read_default =
-            |name: &str| defaults.iter().find(|(known, _)| *known == name)?.1.clone();
         Bucket::open(address, |name| {
-            self.read_user_variable(name).or_else(|| read_default(name))
+            self.read_user_variable(name)
+                .or_else(|| defaults.iter().find(|(known, _)| *known == name)?.1.clone())
         })
     }
 

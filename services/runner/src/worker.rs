@@ -245,9 +245,10 @@ impl Worker<'_> {
 
     /// Stores the results while no piece runs.
     async fn store_results(&mut self) -> Result<()> {
-        let checked = match self.task.spec.run.options.persistent && !self.outbox.is_empty() {
-            true => self.call_workspace(Workspace::check_last_answer).await?,
-            false => Ok(()),
+        let checked = if self.task.spec.run.options.persistent && !self.outbox.is_empty() {
+            self.call_workspace(Workspace::check_last_answer).await?
+        } else {
+            Ok(())
         };
         match checked.and_then(|()| self.revoke_last_result()) {
             Ok(()) => self.outbox.flush().await,
@@ -455,8 +456,12 @@ impl Worker<'_> {
             return Ok(());
         }
         let Task { spec, size, .. } = self.task;
-        let worker_memory = spec.find_memory(*size).filter(|_| *size > 0);
-        let identify = |(at, record): (usize, Record)| {
+        let worker_memory = if *size > 0 {
+            spec.find_memory(*size)
+        } else {
+            None
+        };
+        let identified = records.into_iter().enumerate().map(|(at, record)| {
             let record = Record {
                 start: spec.start,
                 worker_memory: worker_memory.map(str::to_owned),
@@ -478,13 +483,8 @@ impl Worker<'_> {
                     },
                 ),
             }
-        };
-        self.outbox
-            .add(
-                records.into_iter().enumerate().map(identify).collect(),
-                &self.workspace,
-            )
-            .await
+        });
+        self.outbox.add(identified.collect(), &self.workspace).await
     }
 
     /// Returns true if a step has exceeded this worker's memory, and a larger one has a higher limit.

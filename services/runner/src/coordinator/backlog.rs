@@ -218,22 +218,21 @@ impl<'t> Backlog<'t> {
 
     /// Returns the unfinished pieces among these steps, in groups without gaps, as a batch needs them.
     pub fn find_unfinished(&self, steps: &[Step]) -> Vec<Vec<ListedPiece>> {
-        let find = |step: &Step| {
-            let Step::Piece(index) = step else {
-                return None;
-            };
-            let chunk = self
-                .loaded
-                .get(&(index / CHUNK_PIECES))
-                .filter(|chunk| chunk.is_handed_out)?;
-            chunk
-                .pieces
-                .get((index % CHUNK_PIECES) as usize)
-                .filter(|piece| piece.record.is_none())
-        };
         let pieces: Vec<ListedPiece> = steps
             .iter()
-            .filter_map(find)
+            .filter_map(|step| {
+                let Step::Piece(index) = step else {
+                    return None;
+                };
+                let chunk = self
+                    .loaded
+                    .get(&(index / CHUNK_PIECES))
+                    .filter(|chunk| chunk.is_handed_out)?;
+                chunk
+                    .pieces
+                    .get((index % CHUNK_PIECES) as usize)
+                    .filter(|piece| piece.record.is_none())
+            })
             .map(|piece| piece.listed.clone())
             .collect();
         pieces

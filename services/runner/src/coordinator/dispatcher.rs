@@ -8,7 +8,6 @@ use std::{
 use anyhow::Result;
 use computation::Workers;
 use piece_engine::MAX_REPORTED_RUNNING;
-use piece_store::Heartbeat;
 use pieces::{RunningPiece, Step};
 use tokio::time::Instant;
 
@@ -81,22 +80,19 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
         let workers = self.task.store.list_workers(WORKER_TIMEOUT).await?;
         let shown = &workers[..workers.len().min(MAX_REPORTED_RUNNING)];
         let now = jiff::Timestamp::now().as_millisecond();
-        let update = |sign: Heartbeat| {
-            let age = now.saturating_sub(sign.sent).max(0) as f64 / 1e3;
-            sign.running.map(|piece| RunningPiece {
-                seconds: piece.seconds + age,
-                ..piece
-            })
-        };
         let signs = self
             .task
             .store
             .read_heartbeats(shown, self.task.spec.start)
             .await?;
-        Ok((
-            workers.len() as u32,
-            signs.into_iter().filter_map(update).collect(),
-        ))
+        let running = signs.into_iter().filter_map(|sign| {
+            let age = now.saturating_sub(sign.sent).max(0) as f64 / 1e3;
+            sign.running.map(|piece| RunningPiece {
+                seconds: piece.seconds + age,
+                ..piece
+            })
+        });
+        Ok((workers.len() as u32, running.collect()))
     }
 
     /// Returns true if all unfinished pieces have to be published again; the queues of the first `sizes` are empty then.
@@ -131,7 +127,7 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
             if !empty.is_empty() {
                 let held = self.read_held_steps(WORKER_TIMEOUT).await?;
                 // A piece that shares its message has the size of that.
-                let is_lost = |step: &Step| {
+                let lost = published.filter(|step| {
                     !held.contains(step)
                         && self
                             .sizes
@@ -139,8 +135,8 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
                             .map_or(empty.len() == usize::from(sizes), |size| {
                                 empty.contains(size)
                             })
-                };
-                self.missing = published.filter(is_lost).collect();
+                });
+                self.missing = lost.collect();
                 self.is_unknown = !self.missing.is_disjoint(&suspects);
             }
         }
@@ -243,7 +239,10 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
     pub async fn clear(&mut self, sizes: u8) {
         let has_messages = !std::mem::take(&mut self.sizes).is_empty();
         self.ask_for_workers().await;
-        for size in (0..sizes).filter(|_| has_messages) {
+        if !has_messages {
+            return;
+        }
+        for size in 0..sizes {
             if let Some(queue) = &self.queue {
                 report_outage(queue.purge(size).await);
             }

@@ -52,18 +52,20 @@ impl Lease {
 
     /// Renews the lease, and returns when it is lost.
     pub async fn keep(self, mut end: Instant) {
-        let renew = async || {
-            sleep(RENEWAL_PAUSE).await;
-            let next_end = Instant::now() + LEASE_TIME;
-            let others = self.store.renew_lease(&self.id, EXPIRY_TIME).await.ok()?;
-            others
-                .iter()
-                .all(|other| *other < self.id)
-                .then_some(next_end)
-        };
-        while let Ok(Some(next_end)) = timeout_at(end, renew()).await {
+        while let Ok(Some(next_end)) = timeout_at(end, self.renew_after_pause()).await {
             end = next_end;
         }
+    }
+
+    /// Returns the new end of the lease, or `None` if the renewal failed or a later coordinator exists.
+    async fn renew_after_pause(&self) -> Option<Instant> {
+        sleep(RENEWAL_PAUSE).await;
+        let next_end = Instant::now() + LEASE_TIME;
+        let others = self.store.renew_lease(&self.id, EXPIRY_TIME).await.ok()?;
+        others
+            .iter()
+            .all(|other| *other < self.id)
+            .then_some(next_end)
     }
 
     /// Saves the next coordinator the wait.

@@ -165,12 +165,11 @@ impl<B: Broker> Coordinator<'_, B> {
         let UsedRecords { ids, mut bundles } = used;
         let history = state.history.clone();
         let edition = state.edition;
-        let is_spare = |record: &Record| {
-            record.is_success() && !(record.edition == edition && ids.contains(&record.id))
-        };
-        let spares = journal
-            .read_kept(&history)
-            .filter(|record| record.as_ref().map_or(true, is_spare));
+        let spares = journal.read_kept(&history).filter(|record| {
+            record.as_ref().map_or(true, |record| {
+                record.is_success() && !(record.edition == edition && ids.contains(&record.id))
+            })
+        });
         let spares = spares
             .inspect(|record| bundles.extend(record.iter().map(|record| record.stdout.bundle)));
         self.task.store.write_spares(&mut state, spares).await?;
@@ -200,14 +199,12 @@ impl<B: Broker> Coordinator<'_, B> {
             return Ok(false);
         }
         let data = self.task.store.open_data(None);
-        let read = move || {
+        let pins = spawn_blocking(move || {
             let mut pins = vec![];
             copy_extent(&data, record.stdout, &mut pins).map(|()| pins)
-        };
-        self.task
-            .store
-            .write_pins(key, spawn_blocking(read).await??)
-            .await?;
+        })
+        .await??;
+        self.task.store.write_pins(key, pins).await?;
         Ok(true)
     }
 
@@ -264,15 +261,15 @@ impl<B: Broker> Coordinator<'_, B> {
             .ok_or(UploadError::Missing)?;
         let name = file.path.to_string();
         let text = self.task.uploads.open_file(file);
-        let cut = move || {
+        spawn_blocking(move || {
             Ok(list_chunks(
                 text.open_extent(Extent::default())?,
                 rules,
                 &name,
                 MAX_CLUSTER_PIECES,
             )?)
-        };
-        spawn_blocking(cut).await?
+        })
+        .await?
     }
 
     async fn read_earlier_run(&self, name: String) -> Result<PieceList> {

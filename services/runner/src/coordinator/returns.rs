@@ -51,20 +51,20 @@ impl Returns {
     /// Takes the messages whose return a death explains, or that have waited long enough.
     pub fn release(&mut self, deaths: &Deaths) -> Vec<HeldMessage> {
         let counts = &self.counts;
-        let is_due = |message: &mut HeldMessage| {
+        let due = self.held.extract_if(.., |message| {
             let returns = |step: &Step| counts.get(step).copied().unwrap_or_default();
             let is_suspect = message.steps.iter().any(|step| returns(step) >= MAX_DEATHS);
+            let hold_time = if is_suspect {
+                LONG_HOLD_TIME
+            } else {
+                HOLD_TIME
+            };
             message
                 .steps
                 .iter()
                 .any(|step| deaths.count(*step) >= returns(step))
-                || message.since.elapsed()
-                    > if is_suspect {
-                        LONG_HOLD_TIME
-                    } else {
-                        HOLD_TIME
-                    }
-        };
-        self.held.extract_if(.., is_due).collect()
+                || message.since.elapsed() > hold_time
+        });
+        due.collect()
     }
 }

@@ -91,11 +91,11 @@ impl<'t> Router<'t> {
         while let Some(message) = pending.pop_front() {
             let is_shared = message.pieces.len() > 1;
             let is_batch = is_shared && spec.run.options.count_simultaneous_pieces() > 1;
-            let has_death = || message.list_steps().any(|step| self.deaths.count(step) > 0);
+            let must_be_split = is_shared
+                && !is_batch
+                && message.list_steps().any(|step| self.deaths.count(step) > 0);
             match self.deaths.judge(spec, message.step, is_batch) {
-                Verdict::Run(size) if is_batch || !is_shared || !has_death() => {
-                    routed.push((size, message))
-                }
+                Verdict::Run(size) if !must_be_split => routed.push((size, message)),
                 Verdict::Fail(ending, attempts) if !is_shared => {
                     let id = message
                         .pieces

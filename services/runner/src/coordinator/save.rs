@@ -14,23 +14,24 @@ impl<B: Broker> Coordinator<'_, B> {
     pub(super) async fn save_files(&mut self, state: RunState) -> Result<()> {
         let run = &self.task.spec.run;
         let status = &mut self.tracker.status;
+        if status.file_count == 0 || status.phase == Phase::Interrupted {
+            return Ok(());
+        }
         let address = run
             .options
             .save
             .as_deref()
             .and_then(|address| address.parse::<BucketAddress>().ok());
-        let Some(address) =
-            address.filter(|_| status.file_count > 0 && status.phase != Phase::Interrupted)
-        else {
+        let Some(address) = address else {
             return Ok(());
         };
         let bucket = self.task.open_bucket(&address);
         let data = self.task.store.open_data(Some(state));
         let saver =
             bucket.map(|bucket| BucketSaver::new(bucket, run.name.as_str(), run.options.overwrite));
-        let save = move || {
+        let saving = spawn_blocking(move || {
             saver.and_then(|mut saver| save_files(&data, &mut saver).and_then(|()| saver.finish()))
-        };
+        });
         let await_stop = async {
             while !self
                 .task
@@ -43,7 +44,7 @@ impl<B: Broker> Coordinator<'_, B> {
             }
         };
         let saved = tokio::select! {
-            saved = spawn_blocking(save) => saved?,
+            saved = saving => saved?,
             () = await_stop => {
                 status.phase = Phase::Interrupted;
                 status.error = Some(format!("{STOPPED} while it saved its files"));

@@ -49,24 +49,23 @@ impl Deaths {
     /// Returns true if a piece has died where no more memory is to be had. A death without a known cause counts only if
     /// there are more than one restart of all workers would explain.
     pub fn has_died_at_top(&self, spec: &RunSpec, index: u32) -> bool {
-        let is_frequent = || {
-            self.0.values().flatten().count()
-                > spec.run.options.workers.map_or(1, Workers::max) as usize
-        };
-        let is_at_top = |death: &Death| {
-            let is_memory = match death.cause {
-                DeathCause::Memory | DeathCause::NodeMemory => true,
-                DeathCause::Killed => is_frequent(),
-                DeathCause::Disk | DeathCause::NodeDisk => false,
-            };
-            is_memory
-                && (!asks_for_memory(spec, death) || death.mark.size >= spec.count_sizes() - 1)
-        };
         self.0
             .get(&Step::Piece(index))
             .into_iter()
             .flatten()
-            .any(|death| death.mark.pieces == 1 && is_at_top(death))
+            .filter(|death| death.mark.pieces == 1)
+            .any(|death| {
+                let is_memory = match death.cause {
+                    DeathCause::Memory | DeathCause::NodeMemory => true,
+                    DeathCause::Killed => {
+                        self.0.values().flatten().count()
+                            > spec.run.options.workers.map_or(1, Workers::max) as usize
+                    }
+                    DeathCause::Disk | DeathCause::NodeDisk => false,
+                };
+                is_memory
+                    && (!asks_for_memory(spec, death) || death.mark.size >= spec.count_sizes() - 1)
+            })
     }
 
     /// Judges a step alone, or the batch that it leads.
@@ -110,13 +109,11 @@ impl Deaths {
         let causes: Vec<DeathCause> = causes
             .filter(|cause| *cause <= DeathCause::NodeMemory)
             .collect();
-        let limit = spec
-            .run
-            .options
-            .memory
-            .as_ref()
-            .and(spec.find_memory(size))
-            .filter(|_| causes.contains(&DeathCause::Memory));
+        let limit = if spec.run.options.memory.is_some() && causes.contains(&DeathCause::Memory) {
+            spec.find_memory(size)
+        } else {
+            None
+        };
         let reason = match (limit, causes.iter().max()) {
             (Some(limit), _) => format!("out of memory: it exceeded {limit}"),
             _ if causes.len() < MAX_DEATHS => return Verdict::Run(size),

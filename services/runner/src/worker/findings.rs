@@ -20,11 +20,10 @@ pub type FetchedFiles = HashMap<RawText, FileStat>;
 
 /// Returns true if a file is as it was fetched.
 pub fn is_unchanged(path: &Path, fetched: &FetchedFiles) -> bool {
-    let is_same = |before: &FileStat| {
+    fetched.get(&path.into()).is_some_and(|before| {
         path.metadata()
             .is_ok_and(|now| before.has_same_content(FileStat::from(&now)))
-    };
-    fetched.get(&path.into()).is_some_and(is_same)
+    })
 }
 
 /// Looks for files that pieces have written in the working folder, until it has found some.
@@ -47,15 +46,14 @@ impl StraySearch {
             return vec![];
         }
         // Hidden files are caches and settings rather than results.
-        let is_shown = |entry: &walkdir::DirEntry| {
-            let name = entry.file_name();
-            entry.depth() == 0
-                || !(name.as_encoded_bytes().starts_with(b".") || name == "__pycache__")
-        };
         let entries = WalkDir::new(".")
             .sort_by_file_name()
             .into_iter()
-            .filter_entry(is_shown)
+            .filter_entry(|entry| {
+                let name = entry.file_name();
+                entry.depth() == 0
+                    || !(name.as_encoded_bytes().starts_with(b".") || name == "__pycache__")
+            })
             .flatten();
         let files = entries
             .filter(|entry| entry.file_type().is_file())
@@ -87,34 +85,35 @@ pub fn list_sought_files(trace: &PieceTrace, working_folder: &Path) -> Vec<RawTe
         .iter()
         .chain([&trace.own])
         .flat_map(|trace| &trace.files);
-    let shorten = |used: &observer::FileUse| {
-        let steps = if used.is_relative {
-            computation::MAX_PARENT_STEPS
-        } else {
-            0
-        };
-        let mut folders = working_folder.ancestors().take(steps + 1).enumerate();
-        let (steps, rest) = folders
-            .find_map(|(steps, folder)| Some((steps, used.path.strip_prefix(folder).ok()?)))?;
-        Some(
-            std::iter::repeat_n("..", steps)
-                .collect::<PathBuf>()
-                .join(rest),
-        )
-    };
-    let is_users = |path: &PathBuf| {
-        !path.iter().any(|name| {
-            ["__pycache__", ".git", OBJECT_FOLDER]
-                .iter()
-                .any(|own| name == *own)
-        })
-    };
     let missing =
         uses.filter(|used| used.found.is_none() && !used.has_any(&writes) && !used.path.exists());
     missing
-        .filter_map(shorten)
-        .filter(is_users)
+        .filter_map(|used| shorten_path(used, working_folder))
+        .filter(|path| {
+            !path.iter().any(|name| {
+                ["__pycache__", ".git", OBJECT_FOLDER]
+                    .iter()
+                    .any(|own| name == *own)
+            })
+        })
         .take(MAX_SOUGHT_FILES)
         .map(|path| path.as_path().into())
         .collect()
+}
+
+/// Returns the path of a used file relative to the working folder, or `None` if it lies too far outside.
+fn shorten_path(used: &observer::FileUse, working_folder: &Path) -> Option<PathBuf> {
+    let steps = if used.is_relative {
+        computation::MAX_PARENT_STEPS
+    } else {
+        0
+    };
+    let mut folders = working_folder.ancestors().take(steps + 1).enumerate();
+    let (steps, rest) =
+        folders.find_map(|(steps, folder)| Some((steps, used.path.strip_prefix(folder).ok()?)))?;
+    Some(
+        std::iter::repeat_n("..", steps)
+            .collect::<PathBuf>()
+            .join(rest),
+    )
 }

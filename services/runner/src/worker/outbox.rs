@@ -112,21 +112,26 @@ impl<'t> Outbox<'t> {
             self.oldest = Instant::now();
         }
         // The outputs may exceed a limit.
-        let batch = first.batch.filter(|_| first.is_success());
+        let batch = if first.is_success() {
+            first.batch
+        } else {
+            None
+        };
         let stdout = Extent {
             bytes: 0,
             ..first.stdout
         };
         let ending = first.ending.clone();
         self.records.push((step, Record { batch, ..first }));
-        let follow = |record: Record| Record {
-            stdout,
-            ending: ending.clone(),
-            batch: batch.and(record.batch),
-            ..record
-        };
-        self.records
-            .extend(records.map(|(step, record)| (step, follow(record))));
+        for (step, record) in records {
+            let record = Record {
+                stdout,
+                ending: ending.clone(),
+                batch: batch.and(record.batch),
+                ..record
+            };
+            self.records.push((step, record));
+        }
         Ok(())
     }
 

@@ -73,15 +73,14 @@ impl SignSender {
         let tail = running
             .as_ref()
             .and_then(|_| self.workspace.live.read_changes(&mut self.version));
-        let is_replaced = |stored: &mut PieceTail| {
+        let ended = self.stored.take_if(|stored| {
             running
                 .as_ref()
                 .is_none_or(|piece| piece.index != stored.index)
                 || tail
                     .as_ref()
                     .is_some_and(|tail| tail.pieces != stored.pieces)
-        };
-        let ended = self.stored.take_if(is_replaced);
+        });
         let is_due = self
             .sent
             .is_none_or(|sent| sent.elapsed() + UPDATE_INTERVAL / 2 > HEARTBEAT_INTERVAL);

@@ -351,7 +351,11 @@ impl Workspace {
             }
             let trace = worker.watch.take_trace();
             *has_pipes |= trace.as_ref().is_some_and(|trace| trace.own.has_pipes);
-            let trace = trace.filter(|_| *count <= OBSERVED_PIECES);
+            let trace = if *count <= OBSERVED_PIECES {
+                trace
+            } else {
+                None
+            };
             self.add_findings(&mut records[0], trace, strays, fetched);
         }
         for file in own_files.drain(
@@ -394,11 +398,10 @@ impl Workspace {
         work.own_files
             .iter()
             .try_for_each(|file| self.fetch_file(file, fetched))?;
-        for batch in pieces
-            .chunks(self.run.batch_size() as usize)
-            .filter(|_| self.run.work.is_call())
-        {
-            work.worker.add_call(batch.to_vec());
+        if self.run.work.is_call() {
+            for batch in pieces.chunks(self.run.batch_size() as usize) {
+                work.worker.add_call(batch.to_vec());
+            }
         }
         Ok(())
     }
@@ -416,10 +419,11 @@ impl Workspace {
             ..
         } = work;
         let context = self.describe_work(commands);
-        let owner = pieces
-            .first()
-            .map(|listed| listed.id)
-            .filter(|_| commands.shared().is_none());
+        let owner = if commands.shared().is_none() {
+            pieces.first().map(|listed| listed.id)
+        } else {
+            None
+        };
         let subject = WatchSubject {
             owner,
             programs: &[],

@@ -74,15 +74,14 @@ impl Contests {
     pub fn serve_public_pages(&self) -> FrontService {
         let ingest = self.ingest.clone();
         let start = get(async move |headers: HeaderMap| ingest.show_open_contests(&headers));
-        let missing = async |headers: HeaderMap| {
-            show_message(Texts::for_request(&headers), StatusCode::NOT_FOUND)
-        };
         let pages =
             ingest::audience_routes(&self.ingest).merge(tally::audience_routes(&self.tally));
-        FrontService::for_public_pages(
-            self.ingest.clone(),
-            public_app(pages.route("/", start).fallback(missing)),
-        )
+        let pages = pages
+            .route("/", start)
+            .fallback(async |headers: HeaderMap| {
+                show_message(Texts::for_request(&headers), StatusCode::NOT_FOUND)
+            });
+        FrontService::for_public_pages(self.ingest.clone(), public_app(pages))
     }
 
     /// Makes addresses for phones follow that of `--share`.

@@ -53,17 +53,17 @@ pub fn open(options: &UpOptions, folder: &Path) -> Result<Database, Failure> {
 
 /// Removes deleted data from the files of the database, which must still be open.
 pub fn compact(folder: &Path) -> Result<(), Failure> {
-    let announce = |bytes: u64| {
-        report!(
-            "removing deleted data from the database, which has {} MiB",
-            bytes >> 20
-        )
-    };
     // The folder may have been deleted while the process ran.
     if !has_database(folder) {
         return Ok(());
     }
-    embedded::compact(folder, announce).map_err(|error| {
+    let compacted = embedded::compact(folder, |bytes| {
+        report!(
+            "removing deleted data from the database, which has {} MiB",
+            bytes >> 20
+        )
+    });
+    compacted.map_err(|error| {
         Failure::failed(format!("deleted data may still be in {}: {error}", folder.display())).hint(
             "nothing else is affected; the next stop tries again, and needs free space of twice the database's size",
         )

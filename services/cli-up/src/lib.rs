@@ -108,12 +108,12 @@ async fn run_services(
     let listener = listen(settings.own.listen)?;
     let address = listener.local_addr()?;
     let shared = options.share.map(share::listen).transpose()?;
-    let keeper = match shared
-        .as_ref()
-        .filter(|_| settings.platform.public_url.is_empty())
+    let keeper = if let Some(shared) = &shared
+        && settings.platform.public_url.is_empty()
     {
-        Some(shared) => Some(AddressKeeper::start(shared.local_addr()?, data).await?),
-        None => None,
+        Some(AddressKeeper::start(shared.local_addr()?, data).await?)
+    } else {
+        None
     };
     let listeners = Listeners {
         own: listener,

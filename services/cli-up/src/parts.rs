@@ -48,15 +48,16 @@ pub async fn connect(
         in_redis,
         connect_ballot_log(&settings.tally, handler_database)
     )?;
-    let access = match platform.admin_token.is_empty() {
-        false => Access::require_tokens(records.clone(), &platform.admin_token),
-        true => Access::allow_local(
+    let access = if platform.admin_token.is_empty() {
+        Access::allow_local(
             records.clone(),
             Tenant {
                 cluster_wide: options.cluster_wide,
                 ..Tenant::local()
             },
-        ),
+        )
+    } else {
+        Access::require_tokens(records.clone(), &platform.admin_token)
     };
     let mut context = Context::new("marea", bus, records, states, access);
     context.guard = Guard {

@@ -155,17 +155,21 @@ impl ProcessFlow {
 
     /// Returns the route of the data source `marea-ballots`. The autoscaler sends no token to it.
     pub fn route_source(self: &Arc<Self>) -> Router {
-        let read_ballots = async |State(flow): State<Arc<Self>>, mut head: Parts| {
-            if !is_from_this_computer(&head) {
-                Caller::from_request_parts(&mut head, &())
-                    .await?
-                    .require_contest_reader()?;
-            }
-            Ok::<_, HttpError>(Json(flow.read_ballots().await))
-        };
         Router::new()
-            .route(BALLOTS_PATH, get(read_ballots))
+            .route(BALLOTS_PATH, get(Self::show_ballots))
             .with_state(self.clone())
+    }
+
+    async fn show_ballots(
+        State(flow): State<Arc<Self>>,
+        mut head: Parts,
+    ) -> Result<Json<BallotFlow>, HttpError> {
+        if !is_from_this_computer(&head) {
+            Caller::from_request_parts(&mut head, &())
+                .await?
+                .require_contest_reader()?;
+        }
+        Ok(Json(flow.read_ballots().await))
     }
 
     async fn share_measurement(&self) -> Arc<Measurement> {

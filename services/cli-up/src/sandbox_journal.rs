@@ -4,7 +4,7 @@ use std::{ops::RangeInclusive, sync::Arc};
 
 use async_trait::async_trait;
 use embedded::{Database, rusqlite};
-use rusqlite::{Connection, OptionalExtension as _, Transaction};
+use rusqlite::{OptionalExtension as _, Transaction};
 use sandbox::{
     Archive, Error, IndexBuilder, IndexChange, IndexRow, Journal, ObjectChange, Options, SavedState,
 };
@@ -53,11 +53,12 @@ fn update_index(transaction: &Transaction<'_>) -> rusqlite::Result<Option<i64>> 
             .optional()
     };
     let version = read_version("sandbox_version")?;
-    let Some(stored) =
-        version.filter(|_| version != read_version("sandbox_index_version").unwrap_or(None))
-    else {
-        return Ok(version);
+    let Some(stored) = version else {
+        return Ok(None);
     };
+    if version == read_version("sandbox_index_version").unwrap_or(None) {
+        return Ok(version);
+    }
     tracing::info!(target: "marea", "building the index of the simulated cluster");
     transaction.execute("DELETE FROM sandbox_index", [])?;
     let mut index = IndexBuilder::default();
@@ -77,14 +78,16 @@ fn update_index(transaction: &Transaction<'_>) -> rusqlite::Result<Option<i64>> 
 #[async_trait]
 impl Journal for EmbeddedJournal {
     async fn append(&self, changes: &[ObjectChange]) -> Result<(), Error> {
-        let describe = |change: &ObjectChange| {
-            (
-                change.key.clone(),
-                change.object.as_ref().map(|object| object.to_string()),
-                change.index.clone(),
-            )
-        };
-        let rows: Vec<ChangedRow> = changes.iter().map(describe).collect();
+        let rows: Vec<ChangedRow> = changes
+            .iter()
+            .map(|change| {
+                (
+                    change.key.clone(),
+                    change.object.as_ref().map(|object| object.to_string()),
+                    change.index.clone(),
+                )
+            })
+            .collect();
         // SQLite has signed integers; the version stays far below their limit.
         let version = changes
             .iter()
@@ -145,35 +148,38 @@ fn set_version(transaction: &Transaction<'_>, table: &str, version: i64) -> rusq
 impl Archive for EmbeddedJournal {
     fn read_object(&self, key: &str) -> Result<Option<String>, Error> {
         let select = "SELECT object FROM sandbox_objects WHERE key = ?1";
-        let read = |connection: &Connection| {
-            connection
-                .prepare_cached(select)?
-                .query_row([key], |row| row.get(0))
-        };
         self.0
-            .read(|connection| read(connection).optional())
+            .read(|connection| {
+                connection
+                    .prepare_cached(select)?
+                    .query_row([key], |row| row.get(0))
+                    .optional()
+            })
             .map_err(to_error)
     }
 
     fn list_objects(&self, prefix: &str) -> Result<Vec<(String, String)>, Error> {
         let select = "SELECT key, object FROM sandbox_objects WHERE key BETWEEN ?1 AND ?2";
         let last = format!("{prefix}{}", char::MAX);
-        let read = |connection: &Connection| {
-            let mut select = connection.prepare_cached(select)?;
-            let rows = select.query_map([prefix, &last], |row| Ok((row.get(0)?, row.get(1)?)))?;
-            rows.collect()
-        };
-        self.0.read(read).map_err(to_error)
+        self.0
+            .read(|connection| {
+                let mut select = connection.prepare_cached(select)?;
+                let rows =
+                    select.query_map([prefix, &last], |row| Ok((row.get(0)?, row.get(1)?)))?;
+                rows.collect()
+            })
+            .map_err(to_error)
     }
 
     fn find_keys(&self, entries: RangeInclusive<&str>) -> Result<Vec<String>, Error> {
         let select = "SELECT key FROM sandbox_index WHERE entry BETWEEN ?1 AND ?2";
-        let read = |connection: &Connection| {
-            let mut select = connection.prepare_cached(select)?;
-            let rows = select.query_map([entries.start(), entries.end()], |row| row.get(0))?;
-            rows.collect()
-        };
-        self.0.read(read).map_err(to_error)
+        self.0
+            .read(|connection| {
+                let mut select = connection.prepare_cached(select)?;
+                let rows = select.query_map([entries.start(), entries.end()], |row| row.get(0))?;
+                rows.collect()
+            })
+            .map_err(to_error)
     }
 }
 

@@ -145,8 +145,10 @@ pub fn start(
         ..App::default()
     };
     add_fault_details(&context.readiness, data.clone());
-    let find_fault = move || data.current_fault().map(|fault| fault.to_string());
-    let front = explain_outages(contests.front(app.build(&context, routes)), find_fault);
+    let front = contests.front(app.build(&context, routes));
+    let front = explain_outages(front, move || {
+        data.current_fault().map(|fault| fault.to_string())
+    });
     let max_age = settings.platform.max_connection_age();
     let limits = Limits {
         connections: settings.ingest.connections,

@@ -313,10 +313,19 @@ fn check_contest_folder(contests: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let failure = Failure::usage(format!("{contests} is not a folder"));
-    Err(match Path::new(contests).parent().filter(|_| Path::new(contests).is_file()) {
-        Some(folder) if folder == Path::new("") => failure.hint("give the folder of the file: --contests ."),
-        Some(folder) => failure.hint(format_args!("give the folder of the file: --contests {}", quote_path(folder))),
-        None => failure.hint("create the folder, and write a contest file there with `{marea} contest init NAME`"),
+    let path = Path::new(contests);
+    let folder_of_file = if path.is_file() { path.parent() } else { None };
+    Err(match folder_of_file {
+        Some(folder) if folder == Path::new("") => {
+            failure.hint("give the folder of the file: --contests .")
+        }
+        Some(folder) => failure.hint(format_args!(
+            "give the folder of the file: --contests {}",
+            quote_path(folder)
+        )),
+        None => failure.hint(
+            "create the folder, and write a contest file there with `{marea} contest init NAME`",
+        ),
     })
 }
 

@@ -46,17 +46,15 @@ pub async fn run(state: Option<&Path>) -> Result<String, Failure> {
         .await
         .map_err(Failure::failed)?;
     let said = String::from_utf8_lossy(&ran.stderr);
-    match said
-        .lines()
-        .rfind(|line| line.contains(" done, "))
-        .filter(|_| ran.status.success())
+    if ran.status.success()
+        && let Some(summary) = said.lines().rfind(|line| line.contains(" done, "))
     {
-        Some(summary) => Ok(summary.to_owned()),
-        None => Err(Failure::failed(format!(
-            "the fractal was not rendered: {}",
-            said.trim_end()
-        ))),
+        return Ok(summary.to_owned());
     }
+    Err(Failure::failed(format!(
+        "the fractal was not rendered: {}",
+        said.trim_end()
+    )))
 }
 
 /// Renders a tile, or joins all. A tile prints its pixels, and the join reads them in the order of the tiles.

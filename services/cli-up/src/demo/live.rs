@@ -113,18 +113,18 @@ impl Board {
 }
 
 fn boards() -> [Board; 2] {
-    let ranked = |row: &RankingRow| {
-        format!(
-            "{} {} {}",
-            row.format_place(),
-            row.key.join(", "),
-            row.format_value()
-        )
-    };
-    let medals = |row: &RankingRow| format!("{} {} medals", row.key.join(", "), row.format_value());
     [
-        Board::new("bands", "bands", ranked),
-        Board::new("olympics", "faculties", medals),
+        Board::new("bands", "bands", |row| {
+            format!(
+                "{} {} {}",
+                row.format_place(),
+                row.key.join(", "),
+                row.format_value()
+            )
+        }),
+        Board::new("olympics", "faculties", |row| {
+            format!("{} {} medals", row.key.join(", "), row.format_value())
+        }),
     ]
 }
 
@@ -159,12 +159,13 @@ pub async fn show(client: &Client, below: &[String], ui: &mut Ui) -> CommandResu
             // Skipped if a contest is missing, because the cursor would be one line off. If something was logged in
             // between, new lines are printed below it.
             let was = std::mem::replace(&mut logged, count_logged_lines());
-            match logged == was {
-                true => ui.print_text(&redraw(&lines, below, terminal_width()))?,
-                false => lines
+            if logged == was {
+                ui.print_text(&redraw(&lines, below, terminal_width()))?;
+            } else {
+                lines
                     .iter()
                     .chain(below)
-                    .try_for_each(|line| ui.print_line(line))?,
+                    .try_for_each(|line| ui.print_line(line))?;
             }
             shown = lines;
         }

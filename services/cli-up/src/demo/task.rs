@@ -41,13 +41,14 @@ pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
     let id = accepted.id.suffix();
     let end = id.get(id.len().saturating_sub(4)..).unwrap_or_default();
     let program = ui.program.clone();
-    let hint = match banner::is_checkout() {
-        true => format!(
+    let hint = if banner::is_checkout() {
+        format!(
             "same as: {program} apply --name {NAME} -f {} -f {} --wait",
             banner::SAMPLE,
             banner::SCALING
-        ),
-        false => format!("show its manifests: {program} get {NAME}"),
+        )
+    } else {
+        format!("show its manifests: {program} get {NAME}")
     };
     ui.print_line(format_args!("Task {NAME} (…{end}); {hint}"))?;
     // From the second start on, the scaling rule has set another number of replicas than the sample's manifest.

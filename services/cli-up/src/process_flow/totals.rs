@@ -44,7 +44,10 @@ struct Series<'a> {
 
 impl<'a> Series<'a> {
     fn parse(line: &'a str) -> Option<Self> {
-        let (series, value) = line.rsplit_once(' ').filter(|_| !line.starts_with('#'))?;
+        if line.starts_with('#') {
+            return None;
+        }
+        let (series, value) = line.rsplit_once(' ')?;
         let (name, labels) = series.split_once('{').unwrap_or((series, ""));
         Some(Self {
             name,
@@ -150,9 +153,8 @@ impl Totals {
             }
             "ingest_confirm_seconds" => "ingest",
             "messaging_handle_seconds" => find_consumer(series.label("queue"))?,
-            other => {
-                find_store(other).filter(|_| series.label("operation") != WAITING_OPERATION)?
-            }
+            _ if series.label("operation") == WAITING_OPERATION => return None,
+            other => find_store(other)?,
         };
         let bound: f64 = series.label("le").parse().ok()?;
         let buckets = self.durations.entry(part).or_default();

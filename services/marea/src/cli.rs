@@ -254,18 +254,10 @@ fn move_section_to_end(command: clap::Command, id: &str) -> clap::Command {
 
 /// Puts the examples of `run` first, and lets `-h` fit on one screen.
 fn arrange_run_help(command: clap::Command) -> clap::Command {
-    let hide_rare = |option: clap::Arg| {
-        let common = cli_runs::options::COMMON_RUN_OPTIONS;
-        let position = common.iter().position(|id| option.get_id() == id);
-        let order = position.unwrap_or(common.len() + option.get_display_order());
-        option
-            .hide_short_help(position.is_none())
-            .display_order(order)
-    };
     ["detach", "work"]
         .into_iter()
         .fold(command, move_section_to_end)
-        .mut_args(hide_rare)
+        .mut_args(hide_rare_option)
         .help_template(
             "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}",
         )
@@ -274,6 +266,16 @@ fn arrange_run_help(command: clap::Command) -> clap::Command {
             "--help has all options: retries, time limits, rates, GPUs, chunks and clusters.",
         )
         .after_long_help(examples::MORE_RUN)
+}
+
+/// Lists the common options of `run` first, and hides the others from the short help.
+fn hide_rare_option(option: clap::Arg) -> clap::Arg {
+    let common = cli_runs::options::COMMON_RUN_OPTIONS;
+    let position = common.iter().position(|id| option.get_id() == id);
+    let order = position.unwrap_or(common.len() + option.get_display_order());
+    option
+        .hide_short_help(position.is_none())
+        .display_order(order)
 }
 
 /// Lists the settings without a flag in the help of `up`.

@@ -78,13 +78,6 @@ fn complete_in_fish(command: &str) -> String {
 
 /// Replaces the default completion of arguments that name a task.
 fn complete_in_zsh(script: &str) -> String {
-    let names_task = |argument: &str| {
-        let (name, _) = argument
-            .trim_start_matches(['\'', '*', ':'])
-            .split_once(' ')
-            .unwrap_or_default();
-        name == "task" || name == "tasks"
-    };
     let lines = script
         .lines()
         .map(|line| match line.strip_suffix(":_default' \\") {
@@ -94,4 +87,13 @@ fn complete_in_zsh(script: &str) -> String {
     lines
         .collect::<String>()
         .replacen(ZSH_START, &format!("{ZSH_START}{ZSH_FUNCTION}"), 1)
+}
+
+/// Returns whether an argument in zsh's completion script takes the names of tasks.
+fn names_task(argument: &str) -> bool {
+    let (name, _) = argument
+        .trim_start_matches(['\'', '*', ':'])
+        .split_once(' ')
+        .unwrap_or_default();
+    name == "task" || name == "tasks"
 }

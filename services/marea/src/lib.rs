@@ -120,21 +120,26 @@ fn print_usage_document(failure: &failure::Failure) {
         .map(|word| word.to_string_lossy().into_owned())
         .take_while(|word| word != "--")
         .collect();
-    let asks_for = |name: &str| {
-        let joined = [
-            format!("-o{name}"),
-            format!("-o={name}"),
-            format!("--output={name}"),
-        ];
-        words.iter().any(|word| joined.contains(word))
-            || words
-                .windows(2)
-                .any(|pair| ["-o", "--output"].contains(&pair[0].as_str()) && pair[1] == name)
-    };
     let formats = [("json", OutputFormat::Json), ("yaml", OutputFormat::Yaml)];
-    if let Some((_, format)) = formats.into_iter().find(|(name, _)| asks_for(name)) {
+    if let Some((_, format)) = formats
+        .into_iter()
+        .find(|(name, _)| asks_for_format(&words, name))
+    {
         failure.print_document(&mut Ui::new(ui::called_program(), format, ColorWhen::Never));
     }
+}
+
+/// Returns whether the words of a command line choose the output format `name`.
+fn asks_for_format(words: &[String], name: &str) -> bool {
+    let joined = [
+        format!("-o{name}"),
+        format!("-o={name}"),
+        format!("--output={name}"),
+    ];
+    words.iter().any(|word| joined.contains(word))
+        || words
+            .windows(2)
+            .any(|pair| ["-o", "--output"].contains(&pair[0].as_str()) && pair[1] == name)
 }
 
 /// Returns the failure for an unknown command, if Marea has it under another name.

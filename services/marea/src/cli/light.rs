@@ -51,24 +51,26 @@ pub fn is_missing(name: &str) -> bool {
 
 /// Lets the parser accept the missing commands with any arguments, and names them in the help.
 pub fn add_missing_commands(parser: Command) -> Command {
-    let accept = |name| {
-        let arguments = Arg::new("arguments")
-            .num_args(0..)
-            .allow_hyphen_values(true)
-            .trailing_var_arg(true);
-        Command::new(name)
-            .hide(true)
-            .disable_help_flag(true)
-            .about(INSTALL_HINT)
-            .arg(arguments.hide(true))
-    };
     let missing = MISSING_COMMANDS.join(", ");
     parser
         .about("Run one command over many inputs, here or on a cluster")
         .after_help(format!(
             "{EXAMPLES}\n\nThis is the light binary. For {missing}, {INSTALL_HINT}"
         ))
-        .subcommands(MISSING_COMMANDS.map(accept))
+        .subcommands(MISSING_COMMANDS.map(create_placeholder))
+}
+
+/// Returns a hidden command that accepts any arguments.
+fn create_placeholder(name: &'static str) -> Command {
+    let arguments = Arg::new("arguments")
+        .num_args(0..)
+        .allow_hyphen_values(true)
+        .trailing_var_arg(true);
+    Command::new(name)
+        .hide(true)
+        .disable_help_flag(true)
+        .about(INSTALL_HINT)
+        .arg(arguments.hide(true))
 }
 
 #[cfg(test)]

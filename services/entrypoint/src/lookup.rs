@@ -125,8 +125,11 @@ pub async fn look_up(
     let answer: LookupAnswer =
         read_answer(service.applier.post("/internal/lookup", &lookup).await?).await?;
 
-    let has_secret_values = |object| manifests::redact(object) != *object;
-    if answer.objects.iter().any(has_secret_values) {
+    let has_secret_values = answer
+        .objects
+        .iter()
+        .any(|object| manifests::redact(object) != *object);
+    if has_secret_values {
         service.audit_read(&caller, &lookup).await?;
     }
     Ok(Json(answer))

@@ -11,7 +11,7 @@ use bootstrap::{
     },
 };
 use contest_records::{Catalog, CatalogChange, GateChangeError, OrganizedContest};
-use contests::{Gate, gate::GateStep};
+use contests::gate::GateStep;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use task_history::History;
@@ -301,20 +301,22 @@ impl EntrypointService {
             .map(|one| one.open)
             .unwrap_or_default();
 
-        let close = |gate: &mut Gate| {
-            let now = Timestamp::now();
-            if gate.is_closed_by_command(&period, now) {
-                return Err(());
-            }
-            // A command at the start of the schedule overrides that start.
-            let times = [now]
-                .into_iter()
-                .chain(period.from.filter(|from| *from > now));
-            gate.steps = times.map(|at| GateStep { open: false, at }).collect();
-            Ok(())
-        };
+        let closed = records
+            .change_gate(&contest.name, |gate| {
+                let now = Timestamp::now();
+                if gate.is_closed_by_command(&period, now) {
+                    return Err(());
+                }
+                // A command at the start of the schedule overrides that start.
+                let times = [now]
+                    .into_iter()
+                    .chain(period.from.filter(|from| *from > now));
+                gate.steps = times.map(|at| GateStep { open: false, at }).collect();
+                Ok(())
+            })
+            .await;
 
-        match records.change_gate(&contest.name, close).await {
+        match closed {
             Err(GateChangeError::Store(error)) => Err(error),
             Ok(_) | Err(GateChangeError::Refused(())) => Ok(()),
         }

@@ -444,18 +444,16 @@ impl Connection<'_> {
             return Ok(Value::Null);
         };
 
-        let check_nonce = |found: Option<&Nonce>| match nonce {
-            Some(nonce) if found.is_none_or(|found| found.secret() != nonce) => {
-                Err("it is for another login".to_owned())
-            }
-            _ => Ok(()),
-        };
-
         let audiences = &self.provider.config.oidc_audiences;
         let verifier = client
             .id_token_verifier()
             .set_other_audience_verifier_fn(|found| audiences.contains(found));
-        let checked = token.claims(&verifier, check_nonce);
+        let checked = token.claims(&verifier, |found: Option<&Nonce>| match nonce {
+            Some(nonce) if found.is_none_or(|found| found.secret() != nonce) => {
+                Err("it is for another login".to_owned())
+            }
+            _ => Ok(()),
+        });
         checked.map_err(|error| {
             refuse_login(format!("the provider's ID token is not valid: {error}"))
         })?;

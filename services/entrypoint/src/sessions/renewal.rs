@@ -94,11 +94,10 @@ impl Sessions {
         let connection = connection?;
 
         // The first ones are always confirmed, however slow the provider is.
-        let in_time = |(place, _): &(usize, Login)| {
+        let in_time = due.into_iter().enumerate().take_while(|(place, _)| {
             *place < CONCURRENT_LOGINS || (Instant::now() < deadline && !shutdown.is_cancelled())
-        };
-        let due: Box<dyn Iterator<Item = (usize, Login)> + Send> =
-            Box::new(due.into_iter().enumerate().take_while(in_time));
+        });
+        let due: Box<dyn Iterator<Item = (usize, Login)> + Send> = Box::new(in_time);
         let renewals = stream::iter(due).map(|(_, login)| self.renew_login(&connection, login));
         let results: Vec<_> = renewals.buffer_unordered(CONCURRENT_LOGINS).collect().await;
 

@@ -79,10 +79,12 @@ pub fn spare_busy_pods(
             };
         }
     };
+
     let removal_order = order_pods(rule.workload.kind, busy, pods, work);
     let count = count_replicas(rule.workload.kind, decision.from, pods);
     let removed = count.saturating_sub(to_size(decision.to));
     let free = count_free_pods(rule.workload.kind, &removal_order);
+
     let since = memory.busy_since.unwrap_or(now);
     let has_waited_enough = since + busy.wait_at_most <= now;
     if busy.policy == BusyPolicy::IdleFirst || free >= removed || has_waited_enough {
@@ -93,10 +95,12 @@ pub fn spare_busy_pods(
             deletion_costs,
         };
     }
+
     memory.busy_since = Some(since);
     let to = u32::try_from(count - free)
         .unwrap_or(u32::MAX)
         .min(decision.from);
+
     let until = format_time(since + busy.wait_at_most);
     let because = explain_busy_pods(rule, busy, &removal_order, free, work);
     let text = format!(
@@ -104,6 +108,7 @@ pub fn spare_busy_pods(
         decision.reason.text, decision.to
     );
     let reason = Reason::new(Cause::BusyPods, text);
+
     let deletion_costs = if to < decision.from {
         plan_deletion_costs(rule.workload.kind, &removal_order, free)
     } else {
@@ -132,6 +137,7 @@ fn explain_busy_pods(
     if let Err(reason) = work {
         return format!("it is not known which pods are working ({place}: {reason})");
     }
+
     let unknown = removal_order
         .iter()
         .filter(|candidate| candidate.work.is_infinite())
@@ -141,6 +147,7 @@ fn explain_busy_pods(
         .filter(|candidate| candidate.work > 0.0)
         .count()
         - unknown;
+
     let pods = format_count(removal_order.len(), "pod");
     let mut text = format!(
         "{working} of {pods} {} working",
@@ -152,6 +159,7 @@ fn explain_busy_pods(
             format_phrase(unknown, "has", "have")
         );
     }
+
     match removal_order.get(free) {
         Some(next) if rule.workload.kind == WorkloadKind::StatefulSet => {
             format!("{text}; `{}` would go next", next.pod.name)
@@ -193,6 +201,7 @@ fn order_pods<'p>(
         .iter()
         .map(|pod| PodWork::new(pod, busy, work))
         .collect();
+
     match kind {
         WorkloadKind::StatefulSet => removal_order
             .sort_by_key(|candidate| std::cmp::Reverse(read_ordinal(&candidate.pod.name))),
@@ -202,6 +211,7 @@ fn order_pods<'p>(
             removal_order.sort_by_key(|candidate| (candidate.pod.running, candidate.pod.ready));
         }
     }
+
     removal_order
 }
 
@@ -254,6 +264,7 @@ fn plan_deletion_costs(
     if kind == WorkloadKind::StatefulSet {
         return vec![];
     }
+
     let cost = |(position, candidate): (usize, &PodWork<'_>)| {
         let cost = match candidate.pod.deletion_cost {
             _ if position < removed => COST_OF_REMOVED_PODS,
@@ -266,6 +277,7 @@ fn plan_deletion_costs(
             cost,
         })
     };
+
     removal_order.iter().enumerate().filter_map(cost).collect()
 }
 

@@ -118,6 +118,7 @@ pub fn decide(
         },
         ..memory.clone()
     };
+
     let mut metrics = propose_replicas(rule, input, &mut next, now);
     let current = rule.limits_at(now, &metrics);
     if current.limits.max == 0 {
@@ -125,6 +126,7 @@ pub fn decide(
         metrics.retain(|proposal| !proposal.is_missing());
         next.missing_since.clear();
     }
+
     let demand = Demand::largest(&metrics, from);
     next.low_demand = update_low_demand(
         next.low_demand,
@@ -135,6 +137,7 @@ pub fn decide(
     if next.low_demand.is_none() {
         next.busy_since = None;
     }
+
     let ReplicaChoice {
         replicas: to,
         reason,
@@ -145,6 +148,7 @@ pub fn decide(
         },
         None => demand.choose_replicas(rule, &next, &current, from, now),
     };
+
     (
         Decision {
             from,
@@ -198,6 +202,7 @@ impl<'m> Demand<'m> {
         let largest = proposals
             .iter()
             .max_by_key(|proposal| (proposal.replicas, !proposal.is_missing()));
+
         match largest {
             Some(proposal) => Self {
                 replicas: proposal.replicas,
@@ -234,6 +239,7 @@ impl<'m> Demand<'m> {
             Step::To(replicas) => current.limits.clamp(replicas),
             Step::WaitUntil(_) => nearest_allowed,
         };
+
         if to < from && memory.pause.is_some() {
             let text = if self.cause == Cause::Limits {
                 current.explain(from)
@@ -246,6 +252,7 @@ impl<'m> Demand<'m> {
                 reason,
             };
         }
+
         let is_set_by_limits = self.cause == Cause::Limits || (to != from && to == nearest_allowed);
         let reason = match step {
             _ if is_set_by_limits => Reason::new(Cause::Limits, current.explain(from)),
@@ -268,6 +275,7 @@ impl<'m> Demand<'m> {
             }
             _ => Reason::new(self.cause, text),
         };
+
         ReplicaChoice {
             replicas: to,
             reason,

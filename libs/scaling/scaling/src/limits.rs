@@ -30,6 +30,7 @@ impl Rule {
         if is_fixed {
             limits.max = limits.min;
         }
+
         let active = self.metrics.iter().find(|metric| {
             metrics.iter().any(|proposal| {
                 proposal.name == metric.name && metric.is_active(&proposal.measurement)
@@ -40,6 +41,7 @@ impl Rule {
             .and(self.min_when_active)
             .unwrap_or_default()
             .min(limits.max);
+
         CurrentLimits {
             limits: ReplicaLimits {
                 min: limits.min.max(min_when_active),
@@ -75,6 +77,7 @@ impl CurrentLimits<'_> {
                 .map_or("outside of its windows".to_owned(), ToString::to_string);
             return format!("the schedule sets {} ({origin})", self.limits.min);
         }
+
         let is_low = replicas < self.limits.min;
         let (name, limit) = if is_low {
             ("minimum", self.limits.min)
@@ -87,6 +90,7 @@ impl CurrentLimits<'_> {
                 self.active_above
             );
         }
+
         let origin = self
             .window
             .filter(|window| {

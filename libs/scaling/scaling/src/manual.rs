@@ -36,6 +36,7 @@ pub(crate) fn find_manual_replicas(
     if workload.writer == ReplicasWriter::Autoscaler || rule.mode == Mode::Observe {
         return None;
     }
+
     let was_zero = memory.manual == Some(ManualReplicas::Zero);
     let has_changed = memory
         .replicas
@@ -46,6 +47,7 @@ pub(crate) fn find_manual_replicas(
         let is_unexplained = memory.replicas.is_none() && min > 0;
         return (was_zero || has_changed || is_unexplained).then_some(ManualReplicas::Zero);
     }
+
     match memory.manual {
         // Scaling up from zero returns the workload to the rule.
         _ if was_zero => None,

@@ -55,6 +55,7 @@ pub(crate) fn propose_replicas(
     let remembered_before = std::mem::take(&mut memory.remembered);
     let mut proposals = Vec::with_capacity(rule.metrics.len());
     let may_stop = rule.limits_at(now, &[]).limits.min == 0;
+
     for metric in &rule.metrics {
         let mut remembered = remembered_before.get(&metric.name).copied();
         let proposal = match read_values(metric, input) {
@@ -69,11 +70,13 @@ pub(crate) fn propose_replicas(
                 replace_missing(rule, metric, missing, input.workload.replicas, since, now)
             }
         };
+
         memory
             .remembered
             .extend(remembered.map(|value| (metric.name.clone(), value)));
         proposals.push(proposal);
     }
+
     proposals
 }
 
@@ -126,6 +129,7 @@ fn ask_strategy(
         .inputs
         .first()
         .and_then(|main| input.measurements.count_measured_pods(&main.query));
+
     let proposal = metric.strategy.desired_replicas(&StrategyInput {
         value,
         additional: values.get(1..).unwrap_or_default(),
@@ -140,6 +144,7 @@ fn ask_strategy(
         unit: &metric.unit,
     });
     *remembered = proposal.remember;
+
     let replicas = proposal.replicas;
     let text = if is_simulated(metric, input) {
         format!("{} (simulated)", proposal.text)
@@ -162,6 +167,7 @@ fn apply_activity(
 ) -> MetricProposal {
     let limit = metric.active_above.unwrap_or_default();
     let is_active = metric.is_active(&proposal.measurement);
+
     if is_active && proposal.replicas == 0 {
         // With zero replicas, nothing would process the remaining load.
         proposal.replicas = 1;
@@ -178,6 +184,7 @@ fn apply_activity(
             proposal.text
         );
     }
+
     proposal
 }
 
@@ -203,6 +210,7 @@ fn replace_missing(
         reason,
     } = missing;
     let name = metric.name.clone();
+
     let fallback = rule
         .when_missing
         .fallback
@@ -213,6 +221,7 @@ fn replace_missing(
         }
         None => (replicas, "the number stays".to_owned()),
     };
+
     let place = &metric_input.place;
     let since = format_time(since);
     let text =
@@ -222,6 +231,7 @@ fn replace_missing(
     } else {
         reason
     };
+
     MetricProposal {
         name,
         measurement: Measurement::Missing(reason),

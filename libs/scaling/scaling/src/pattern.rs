@@ -40,9 +40,11 @@ impl WeeklyPattern {
             self.slots
                 .resize(to_index(WEEKS * SLOTS_PER_WEEK), Slot::default());
         }
+
         let Some(slot) = self.slots.get_mut(find_index(number)) else {
             return;
         };
+
         if slot.number < number {
             *slot = Slot {
                 number,

@@ -72,6 +72,7 @@ pub fn replay(
         mode: Mode::Active,
         ..rule.clone()
     };
+
     let mut queries: Vec<_> = rule.queries().cloned().collect();
     queries.sort();
     queries.dedup();
@@ -79,11 +80,13 @@ pub fn replay(
         .iter()
         .filter(|query| recording.measurements(query).next().is_none());
     let not_recorded = not_recorded.map(ToString::to_string).collect();
+
     let decisions: Vec<_> = recording
         .decisions()
         .filter(|decision| decision.workload == rule.workload)
         .collect();
     let mut replay = Replay::new(&rule, &decisions, since, start_up);
+
     let mut samples: Vec<_> = queries
         .iter()
         .flat_map(|query| read_samples(recording, query))
@@ -92,6 +95,7 @@ pub fn replay(
     for round in samples.chunk_by(|one, other| one.at == other.at) {
         replay.add_samples(round, since);
     }
+
     ReplayReport {
         rule: rule.name.clone(),
         replayed: replay.simulated.usage,
@@ -113,6 +117,7 @@ pub fn replay_schedule(
         mode: Mode::Active,
         ..rule.clone()
     };
+
     let decisions: Vec<_> = recording
         .decisions()
         .filter(|decision| decision.workload == rule.workload)
@@ -122,12 +127,14 @@ pub fn replay_schedule(
         .map_or(since, |first| first.at)
         .max(since)
         .max(until - MAX_SCHEDULE_PERIOD);
+
     let mut replay = Replay::new(&rule, &decisions, now, start_up);
     let mut elapsed = Duration::ZERO;
     while now <= until {
         replay.run_round(now, elapsed);
         (now, elapsed) = (now + SCHEDULE_ROUND, SCHEDULE_ROUND);
     }
+
     let recorded = (!decisions.is_empty()).then_some(replay.recorded.usage);
     ReplayReport {
         rule: rule.name.clone(),
@@ -183,6 +190,7 @@ impl<'r> Replay<'r> {
         let before = earlier.last().map(|decision| decision.replicas());
         let first = before.or(decisions.first().map(|decision| decision.decision.from));
         let new_fleet = || Fleet::new(first.unwrap_or(rule.replicas.min), start_up);
+
         Self {
             rule,
             decisions,
@@ -201,6 +209,7 @@ impl<'r> Replay<'r> {
         let Some(now) = samples.first().map(|sample| sample.at) else {
             return;
         };
+
         for sample in samples {
             self.latest.retain(|(query, ..)| query != sample.query);
             self.latest
@@ -214,6 +223,7 @@ impl<'r> Replay<'r> {
                 self.patterns.learn(sample.query, now, value);
             }
         }
+
         let elapsed = self
             .last_round
             .map(|last| Duration::try_from(now.duration_since(last)).unwrap_or_default());
@@ -221,6 +231,7 @@ impl<'r> Replay<'r> {
         if now < since || elapsed.is_some_and(|elapsed| elapsed < self.rule.check_every * 3 / 4) {
             return;
         }
+
         self.last_round = Some(now);
         self.run_round(
             now,
@@ -240,12 +251,14 @@ impl<'r> Replay<'r> {
             simulated: self.simulated.count_ready(now),
         };
         let estimated = self.loads.estimate(self.rule, &measured, ready, elapsed);
+
         self.recorded
             .add_usage(elapsed, self.is_above_limit(&measured, ready.recorded, now));
         self.simulated.add_usage(
             elapsed,
             self.is_above_limit(&estimated, ready.simulated, now),
         );
+
         self.follow_decisions(now);
         let workload = self.simulated.state(now);
         let input = DecisionInput {
@@ -254,6 +267,7 @@ impl<'r> Replay<'r> {
             patterns: &self.patterns,
         };
         let (decision, memory) = decide(self.rule, &input, &self.memory, now);
+
         self.memory = memory;
         if decision.to != decision.from {
             self.simulated.scale_to(decision.to, now);

@@ -147,6 +147,7 @@ impl<'c> FileReader<'c> {
                 Problem::error("missing", "expected `rules:`; the file is empty").at("rules"),
             ]);
         }
+
         let maps: Vec<_> = roots
             .iter()
             .filter_map(|root| self.read_root(root))
@@ -155,6 +156,7 @@ impl<'c> FileReader<'c> {
         let (rules, values): (Vec<_>, Vec<_>) =
             maps.iter().flat_map(|map| self.read_rules(map)).unzip();
         self.check_conflicts(&rules, &values);
+
         let problems = self.reader.into_problems();
         if !self.keeps_sound_parts && problems.iter().any(Problem::is_error) {
             return Err(problems);

@@ -93,6 +93,7 @@ impl Window {
             .filter(|(_, starts)| **starts)
             .map(|(name, _)| *name)
             .collect();
+
         let first = self
             .days
             .iter()
@@ -104,6 +105,7 @@ impl Window {
             .skip(first)
             .take(chosen.len())
             .all(|starts| *starts);
+
         match chosen[..] {
             [first, _, .., last] if is_range => format!("{first}–{last}"),
             _ => chosen.join(", "),
@@ -145,6 +147,7 @@ pub(crate) fn find_overlap(windows: &[Window]) -> Option<Overlap> {
     } else {
         366
     };
+
     let mut periods = Vec::new();
     for day in FIRST_DAY.series(jiff::Span::new().days(1)).take(days) {
         for (position, window) in windows.iter().enumerate() {
@@ -152,6 +155,7 @@ pub(crate) fn find_overlap(windows: &[Window]) -> Option<Overlap> {
         }
     }
     periods.sort();
+
     for ((period, window), (next_period, next_window)) in periods.iter().zip(periods.iter().skip(1))
     {
         if period.end > next_period.start {
@@ -161,5 +165,6 @@ pub(crate) fn find_overlap(windows: &[Window]) -> Option<Overlap> {
             });
         }
     }
+
     None
 }

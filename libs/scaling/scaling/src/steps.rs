@@ -30,12 +30,14 @@ pub(crate) fn plan_step(
         let due = memory.last_step_up.map(|last| last + rule.scale_up.wait);
         return step_when_due(to, due, now);
     }
+
     if wanted == from {
         return Step::To(from);
     }
     let Some(low) = memory.low_demand else {
         return Step::To(from);
     };
+
     let largest_step = rule
         .scale_down
         .at_most
@@ -44,6 +46,7 @@ pub(crate) fn plan_step(
         .replicas
         .max(wanted)
         .max(from.saturating_sub(largest_step));
+
     let last_step = memory.last_step_up.max(memory.last_step_down);
     let start = last_step.map_or(low.since, |last| last.max(low.since));
     step_when_due(to, Some(start + rule.scale_down.wait), now)

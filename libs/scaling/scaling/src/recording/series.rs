@@ -71,6 +71,7 @@ impl Series {
         else {
             return;
         };
+
         let (kind, content) = match measurement {
             Measurement::Value(value) | Measurement::PartialAverage { value, .. } => {
                 let value = round_value(*value);
@@ -86,6 +87,7 @@ impl Series {
                 (MANY_SERIES, Some(*count as u64))
             }
         };
+
         self.last.seconds = seconds;
         encode_varint(elapsed * KINDS + kind, &mut self.bytes);
         content
@@ -115,6 +117,7 @@ impl Iterator for Samples<'_> {
         let mut rest = self.bytes;
         let head = decode_varint(&mut rest).ok()?;
         let elapsed = i64::try_from(head / KINDS).ok()?;
+
         let measurement = match head % KINDS {
             VALUE => {
                 self.last.value ^= decode_varint(&mut rest).ok()?;
@@ -134,6 +137,7 @@ impl Iterator for Samples<'_> {
             }
             _ => return None,
         };
+
         self.last.seconds = self.last.seconds.checked_add(elapsed)?;
         self.bytes = rest;
         Some((self.last.seconds, measurement))

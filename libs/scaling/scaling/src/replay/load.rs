@@ -91,6 +91,7 @@ impl Queue {
         let (Some(length), Some(processed)) = (value_of(""), value_of(PROCESSED)) else {
             return;
         };
+
         let seconds = elapsed.as_secs_f64().max(1.0);
         let before = self.recorded.replace(length);
         if before.is_none() {
@@ -98,6 +99,7 @@ impl Queue {
         }
         let growth = before.map_or(0.0, |before| (length - before) / seconds);
         let arrivals = value_of(ARRIVALS).unwrap_or((processed + growth).max(0.0));
+
         if ready.recorded > 0 && processed > 0.0 {
             let rate = processed / f64::from(ready.recorded);
             // Replicas that wait for work process less than they could.
@@ -107,9 +109,11 @@ impl Queue {
                 self.throughput.max(rate)
             };
         }
+
         let possible = self.throughput * f64::from(ready.simulated);
         let done = possible.min(arrivals + self.simulated / seconds);
         self.simulated = (self.simulated + (arrivals - done) * elapsed.as_secs_f64()).max(0.0);
+
         for (key, value) in [("", self.simulated), (PROCESSED, done)] {
             if let Some(input) = find_input(key) {
                 estimated.insert(input.query.clone(), Measurement::of(value));

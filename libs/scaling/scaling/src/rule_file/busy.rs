@@ -31,6 +31,7 @@ impl FileReader<'_> {
                     .report_missing(&map, "source", "the name of a source");
             }
         };
+
         let known: Vec<_> = KEYS.into_iter().chain(source.query_keys()).collect();
         self.reader.check_keys(&map, &known);
         if !source.source_type.has_pod_values
@@ -41,6 +42,7 @@ impl FileReader<'_> {
             self.reader.report_problem(value, "contradiction", message);
         }
         self.warn_about_missing_pod_values(&map, &source);
+
         let query = self.read_query(&map, &source, workload);
         let pod_label = map
             .get("pod_label")
@@ -56,6 +58,7 @@ impl FileReader<'_> {
         let when_empty = map
             .get("when_empty")
             .and_then(|value| self.reader.integer(value, 0, 0));
+
         Some(BusyPodsRule {
             query: Arc::new(query?),
             place: map.value.describe_place(),

@@ -18,6 +18,7 @@ impl FileReader<'_> {
                 self.reader
                     .report_problem(value, "duplicate", "another rule has the same name");
             }
+
             if rule.mode != Mode::Active {
                 continue;
             }
@@ -29,6 +30,7 @@ impl FileReader<'_> {
                 self.reader.report_problem(value, "conflict", message);
             }
         }
+
         self.reader.object.clear();
     }
 }

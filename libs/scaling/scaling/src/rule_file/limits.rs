@@ -20,6 +20,7 @@ pub(super) fn read_step_limits(
         .get(key)
         .and_then(|value| reader.map(value, &["wait", "at_most"]));
     let Some(limits) = limits else { return default };
+
     StepLimits {
         wait: limits
             .get("wait")
@@ -55,6 +56,7 @@ impl FileReader<'_> {
                 .report_missing(map, "replicas", "limits such as {min: 2, max: 20}");
         };
         let limits = self.reader.map(value, &["min", "max", "min_when_active"])?;
+
         let min = match limits.get("min") {
             Some(value) => self.read_replicas(value, 0),
             None => Some(1),
@@ -65,6 +67,7 @@ impl FileReader<'_> {
                 .reader
                 .report_missing(&limits, "max", "the greatest number of replicas"),
         };
+
         let min = min?;
         let max = max?;
         if min > max
@@ -77,6 +80,7 @@ impl FileReader<'_> {
             );
             return None;
         }
+
         Some(ReplicaLimits { min, max })
     }
 

@@ -49,6 +49,7 @@ impl FileReader<'_> {
             }
             return vec![];
         };
+
         let items = self.reader.list(value).unwrap_or_default();
         if (items.is_empty() && !has_windows) || items.len() > MAX_METRICS {
             self.reader.report_problem(
@@ -57,6 +58,7 @@ impl FileReader<'_> {
                 format!("expected 1 to {MAX_METRICS} metrics"),
             );
         }
+
         let mut metrics: Vec<MetricRule> = Vec::new();
         for item in &items {
             let taken: Vec<_> = metrics.iter().map(|metric| metric.name.clone()).collect();
@@ -82,6 +84,7 @@ impl FileReader<'_> {
         // Without both, the allowed keys are unknown.
         let strategy_type = strategy_type?;
         let source = source?;
+
         let strategy_keys = strategy_type
             .keys
             .iter()
@@ -93,12 +96,14 @@ impl FileReader<'_> {
             .chain(source.query_keys())
             .collect();
         self.reader.check_keys(&map, &known);
+
         let mut inputs = vec![self.read_input(&map, "", &source, workload)];
         for key in strategy_type.queries.iter().copied() {
             if let Some(value) = map.get(key) {
                 inputs.push(self.read_additional(value, key, &source, workload));
             }
         }
+
         let strategy = (strategy_type.parse)(&mut self.reader, &map);
         let name = self.read_metric_name(&map, strategy_type.name, taken);
         let unit = map
@@ -109,6 +114,7 @@ impl FileReader<'_> {
         let active_above = map
             .get("active_above")
             .and_then(|value| self.read_active_above(value));
+
         let inputs: Vec<MetricInput> = inputs.into_iter().collect::<Option<_>>()?;
         self.check_quantities(&map, &source, &inputs.first()?.query);
         Some(MetricRule {

@@ -52,12 +52,14 @@ impl FileReader<'_> {
             .get("rules")
             .and_then(|value| self.reader.list(value))
             .unwrap_or_default();
+
         let mut rules = Vec::new();
         for value in values {
             let known = self.reader.problems.len();
             let Some(rule) = self.read_rule(&value) else {
                 continue;
             };
+
             // A rule is kept even if the check refuses its query, because the server may accept it. If the server
             // refuses it too, the metric is missing.
             let is_left_out = self.keeps_sound_parts
@@ -71,6 +73,7 @@ impl FileReader<'_> {
                 rules.push((rule, value));
             }
         }
+
         rules
     }
 
@@ -94,12 +97,14 @@ impl FileReader<'_> {
         let workload = self.read_workload(map);
         let replicas = self.read_replica_limits(map);
         let min_when_active = self.read_active_minimum(map, replicas);
+
         let known = self.reader.problems.len();
         let metrics = self.read_metrics(map, workload.as_ref());
         let schedule = self.read_schedule(map, replicas);
         let can_start_by_metric = metrics
             .iter()
             .any(|metric| self.exists_without_pods(metric));
+
         // A metric or window with an error is absent, but may be the one that starts the workload.
         let listed = map.get("metrics").map_or(0, |value| {
             if let Node::List(items) = value.node {
@@ -121,6 +126,7 @@ impl FileReader<'_> {
         {
             self.check_start_by_schedule(map, limits, &schedule, !metrics.is_empty());
         }
+
         let busy = map
             .get("busy")
             .and_then(|value| self.read_busy_pods(value, workload.as_ref()));
@@ -151,6 +157,7 @@ impl FileReader<'_> {
             );
         };
         let map = self.reader.map(value, &["kind", "namespace", "name"])?;
+
         let kind = match map.get("kind") {
             Some(value) => self.reader.word(value, &["Deployment", "StatefulSet"]),
             None => Some(0),
@@ -169,6 +176,7 @@ impl FileReader<'_> {
                 .reader
                 .report_missing(&map, "name", "the name of the workload"),
         };
+
         let kind = if kind? == 0 {
             WorkloadKind::Deployment
         } else {
@@ -215,6 +223,7 @@ impl FileReader<'_> {
         let Some(map) = map else {
             return WhenMissing::default();
         };
+
         let hold_for = map
             .get("hold_for")
             .and_then(|value| read_duration(&mut self.reader, value));
@@ -231,6 +240,7 @@ impl FileReader<'_> {
                 "the number of replicas after `hold_for`",
             ),
         };
+
         let outside = limits
             .zip(replicas)
             .filter(|(limits, replicas)| limits.clamp(*replicas) != *replicas);
@@ -241,6 +251,7 @@ impl FileReader<'_> {
             );
             self.reader.report_problem(value, "contradiction", message);
         }
+
         let fallback = hold_for
             .zip(replicas)
             .map(|(hold_for, replicas)| MissingFallback { hold_for, replicas });

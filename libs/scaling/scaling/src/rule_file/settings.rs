@@ -41,6 +41,7 @@ impl FileReader<'_> {
                 is_valid &= !self.report_if_required(map, key);
                 continue;
             };
+
             if is_reference(key.value, value.node) {
                 let credential = self.read_credential(value);
                 is_valid &= credential.is_some();
@@ -61,6 +62,7 @@ impl FileReader<'_> {
                     .extend(text.map(|text| (key.name.to_owned(), text)));
             }
         }
+
         is_valid.then_some(settings)
     }
 
@@ -100,6 +102,7 @@ impl FileReader<'_> {
             {
                 continue;
             }
+
             let message = format!(
                 "everybody who can read the rules sees the credential in `{name}`; use `token` or `password`, which \
                  refer to it"
@@ -113,6 +116,7 @@ impl FileReader<'_> {
                     .report_warning(header, "credential_in_file", message),
             }
         }
+
         is_valid.then(|| to_json(value.node).to_string())
     }
 
@@ -123,12 +127,14 @@ impl FileReader<'_> {
                 .report_problem(value, "not_a_credential", message);
             return None;
         }
+
         let map = self.reader.map(value, &["env", "file", "secret"])?;
         let [(kind, reference)] = &map.iter().collect::<Vec<_>>()[..] else {
             return self
                 .reader
                 .report_wrong_type(value, "exactly one of `env`, `file` and `secret`");
         };
+
         match *kind {
             "secret" => self.read_secret(reference),
             "env" | "file" if self.scope.is_some() => {
@@ -150,6 +156,7 @@ impl FileReader<'_> {
 
     fn read_secret(&mut self, value: &YamlValue<'_>) -> Option<CredentialRef> {
         let map = self.reader.map(value, &["namespace", "name", "key"])?;
+
         let namespace = match map.get("namespace") {
             Some(value) => Some(self.read_namespace(value)?),
             None => self.scope.map(|scope| scope.namespace.clone()),
@@ -166,6 +173,7 @@ impl FileReader<'_> {
                 .reader
                 .report_missing(&map, "key", "a key of the Secret"),
         };
+
         Some(CredentialRef::Secret {
             namespace,
             name: name?.to_owned(),

@@ -32,12 +32,14 @@ impl FileReader<'_> {
         let map = document
             .get("sources")
             .and_then(|value| self.reader.open_map(value));
+
         let mut definitions = Vec::new();
         for (name, value) in map.iter().flat_map(YamlMap::iter) {
             let known = self.reader.problems.len();
             let read = self.within(format!("source/{name}"), |this| {
                 this.read_source(name, value)
             });
+
             let is_left_out = self.keeps_sound_parts
                 && self
                     .reader
@@ -45,6 +47,7 @@ impl FileReader<'_> {
                     .iter()
                     .skip(known)
                     .any(Problem::is_error);
+
             let source_type = match read {
                 Some((definition, source_type)) if !is_left_out => {
                     definitions.push(definition);
@@ -54,6 +57,7 @@ impl FileReader<'_> {
             };
             self.sources.insert((*name).to_owned(), source_type);
         }
+
         definitions
     }
 
@@ -74,6 +78,7 @@ impl FileReader<'_> {
             );
             return None;
         }
+
         let map = self.reader.open_map(value)?;
         let source_type = self.read_source_type(&map)?;
         // Tenants cannot share sources.
@@ -88,6 +93,7 @@ impl FileReader<'_> {
             .chain(source_type.setting_keys.iter().map(|key| key.name))
             .collect();
         self.reader.check_keys(&map, &known);
+
         let shared_with = map
             .get("share_with")
             .map(|value| self.read_namespaces(value))
@@ -100,6 +106,7 @@ impl FileReader<'_> {
             credentials: settings.credentials,
             shared_with,
         };
+
         self.check_source(&map, &definition);
         Some((definition, source_type))
     }
@@ -159,6 +166,7 @@ impl FileReader<'_> {
                 source_type,
             });
         }
+
         let known = self.sources.keys().map(String::as_str);
         let suggestion = match find_nearest(name, known.clone()) {
             Some(near) => format!("did you mean `{near}`?"),
@@ -170,6 +178,7 @@ impl FileReader<'_> {
             }
             None => "define it below `sources:`".to_owned(),
         };
+
         self.reader.report_problem(
             value,
             "unknown_source",

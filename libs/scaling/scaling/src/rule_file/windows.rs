@@ -34,6 +34,7 @@ impl FileReader<'_> {
         let Some(value) = map.get("schedule") else {
             return vec![];
         };
+
         let items = self.reader.list(value).unwrap_or_default();
         if items.len() > MAX_WINDOWS {
             self.reader.report_problem(
@@ -43,12 +44,14 @@ impl FileReader<'_> {
             );
             return vec![];
         }
+
         let windows: Vec<_> = items
             .iter()
             .map(|item| self.read_window(item, limits))
             .collect();
         let windows: Option<Vec<_>> = windows.into_iter().collect();
         let windows = windows.unwrap_or_default();
+
         if let Some(Overlap { first, second }) = find_overlap(&windows)
             && let (Some(first), Some(value)) = (windows.get(first), items.get(second))
         {
@@ -58,6 +61,7 @@ impl FileReader<'_> {
                 format!("overlaps with the window {first}"),
             );
         }
+
         windows
     }
 
@@ -75,6 +79,7 @@ impl FileReader<'_> {
         let stops_by_minimum = windows
             .iter()
             .any(|window| window.min == Some(0) && window.max != Some(0));
+
         if never_starts && let Some(value) = map.get("replicas") {
             let message = "a minimum of 0 needs a metric that exists without pods, for example the length of a queue, \
                            or a window in `schedule` with a higher minimum";
@@ -112,6 +117,7 @@ impl FileReader<'_> {
                 "a time zone, for example Europe/Madrid or UTC",
             ),
         };
+
         let min = map.get("min").map(|value| self.read_replicas(value, 0));
         let max = map.get("max").map(|value| self.read_replicas(value, 0));
         if min.is_none() && max.is_none() {
@@ -123,6 +129,7 @@ impl FileReader<'_> {
         if min == Some(None) || max == Some(None) {
             return None;
         }
+
         let min = min.flatten();
         let max = max.flatten();
         let mut days = days?;
@@ -133,6 +140,7 @@ impl FileReader<'_> {
             // The window starts when the next day begins.
             days.rotate_right(1);
         }
+
         let window = Window {
             days,
             from: from?,
@@ -141,6 +149,7 @@ impl FileReader<'_> {
             min,
             max,
         };
+
         let limits = window.limits(limits?);
         if limits.min > limits.max
             && let Some(value) = map.get("min").or(map.get("max"))
@@ -151,6 +160,7 @@ impl FileReader<'_> {
             );
             self.reader.report_problem(value, "contradiction", message);
         }
+
         Some(window)
     }
 }
@@ -167,6 +177,7 @@ fn read_days(reader: &mut Reader, value: &YamlValue<'_>) -> Option<[bool; 7]> {
             "without a day, this window never opens; leave out `days` to choose every day";
         reader.report_warning(value, "never_opens", message);
     }
+
     let mut days = [false; 7];
     for item in &items {
         for part in reader.text(item)?.split(',') {
@@ -179,11 +190,13 @@ fn read_days(reader: &mut Reader, value: &YamlValue<'_>) -> Option<[bool; 7]> {
                 reader.report_problem(item, "not_a_day", message);
                 return None;
             };
+
             // A range such as fri-mon goes over the end of the week.
             let length = (last + 7 - first) % 7;
             (0..=length).for_each(|i| days[(first + i) % 7] = true);
         }
     }
+
     Some(days)
 }
 
@@ -205,6 +218,7 @@ fn read_time(reader: &mut Reader, value: &YamlValue<'_>) -> Option<Time> {
             None
         }
     };
+
     let parts = text
         .split_once(':')
         .and_then(|(hour, minute)| parse_digits(hour, 1).zip(parse_digits(minute, 2)));
@@ -213,6 +227,7 @@ fn read_time(reader: &mut Reader, value: &YamlValue<'_>) -> Option<Time> {
         Some((hour, minute)) => Time::new(hour, minute, 0, 0).ok(),
         None => None,
     };
+
     if time.is_none() {
         reader.report_problem(
             value,

@@ -73,6 +73,7 @@ impl Strategy for Backlog {
         } else {
             None
         };
+
         let waiting = format!("{} waiting", describe_messages(input));
         // Without a query for arrivals, the processing rate is the best estimate.
         let arrivals = input.additional(ARRIVALS).or(input.additional(PROCESSED));
@@ -81,6 +82,7 @@ impl Strategy for Backlog {
             let text = format!("{waiting}; the throughput of a replica is not known yet");
             return Proposal::new(choose_without_throughput(input, rate), text);
         };
+
         let arriving = arrivals.map_or(String::new(), |rate| {
             format!(" and {}/s arriving", format_number(rate))
         });
@@ -95,6 +97,7 @@ impl Strategy for Backlog {
         } else {
             waiting
         };
+
         Proposal {
             replicas: divide_up(rate, throughput),
             text,
@@ -125,6 +128,7 @@ fn parse(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Arc<dyn Strategy>> {
             "the time in which the queue should be empty, for example 2m",
         ),
     };
+
     let throughput = map
         .get("throughput")
         .map(|value| read_positive(reader, value));
@@ -137,6 +141,7 @@ fn parse(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Arc<dyn Strategy>> {
     if throughput == Some(None) {
         return None;
     }
+
     Some(Arc::new(Backlog {
         empty_within: empty_within?,
         throughput: throughput.flatten(),

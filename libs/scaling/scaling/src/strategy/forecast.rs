@@ -42,6 +42,7 @@ impl Strategy for Forecast {
         if growth < MIN_GROWTH {
             return current;
         }
+
         let expected = self.current.desired_replicas(&StrategyInput {
             value: input.value * growth,
             ..*input
@@ -49,6 +50,7 @@ impl Strategy for Forecast {
         if expected.replicas <= current.replicas {
             return current;
         }
+
         let more = (growth - 1.0) * 100.0;
         let text = format!(
             "{}; {more:.0}% more expected within {}",

@@ -33,6 +33,7 @@ impl Strategy for Threshold {
             input.value
         };
         let described = describe_value(value, input.unit, self.per_replica);
+
         if let Some(limit) = self.scale_up_above.filter(|limit| value > *limit) {
             let text = format!("{described}, above {limit}");
             return Proposal::new(
@@ -40,9 +41,11 @@ impl Strategy for Threshold {
                 text,
             );
         }
+
         let Some(limit) = self.scale_down_below.filter(|limit| value < *limit) else {
             return Proposal::new(replicas, format!("{described}, within its limits"));
         };
+
         // Fewer replicas get more load each. A step that exceeds the upper limit would be reverted at once.
         let needed = match self.scale_up_above {
             Some(upper) if self.per_replica => divide_up(input.value, upper),
@@ -52,6 +55,7 @@ impl Strategy for Threshold {
             .saturating_sub(self.step.in_replicas(replicas))
             .max(needed)
             .min(replicas);
+
         let text = format!("{described}, below {limit}");
         let stays = lower == replicas && replicas > 0;
         Proposal::new(
@@ -85,6 +89,7 @@ fn parse(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Arc<dyn Strategy>> {
     let step = map.get("step").map_or(Some(StepSize::Count(1)), |value| {
         read_step_size(reader, value)
     });
+
     match (map.get("scale_up_above"), map.get("scale_down_below")) {
         (None, None) => {
             return reader.report_missing(
@@ -107,6 +112,7 @@ fn parse(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Arc<dyn Strategy>> {
         (_, None) => warn_about_steps_down(reader, map),
         _ => {}
     }
+
     Some(Arc::new(Threshold {
         per_replica,
         scale_up_above,

@@ -76,6 +76,7 @@ impl ServiceEvent {
                 ]);
             }
         };
+
         let custom = |field| Some(self.find_custom_text(field)?.1.to_owned());
         let (version, commit, image) = if removed {
             (None, None, None)
@@ -88,6 +89,7 @@ impl ServiceEvent {
                 custom("image").or(artifact.image),
             )
         };
+
         let body = ReportBody {
             service: convert_id(&subject.id, "service/"),
             environment: convert_id(&subject.content.environment.id, "environment/"),
@@ -100,6 +102,7 @@ impl ServiceEvent {
             repository: custom("repository"),
             removed,
         };
+
         body.check_fields(now).map_err(|problems| {
             let located = problems.into_iter().map(|problem| {
                 let place = self.locate_field(&problem.field);
@@ -145,10 +148,12 @@ fn convert_id(id: &str, type_prefix: &str) -> String {
     if !path.contains('/') || last.parse::<Name>().is_err() {
         return last.to_owned();
     }
+
     let joined = path.replace('/', ".");
     if !path.contains('.') && joined.parse::<Name>().is_ok() {
         return joined;
     }
+
     // Stored names contain this checksum: FNV-1a with 32 bits, which the crate `fnv` does not offer.
     let checksum = path.bytes().fold(0x811c_9dc5_u32, |sum, byte| {
         (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193)
@@ -186,6 +191,7 @@ impl Artifact {
         else {
             return Self::of_version(text.to_owned());
         };
+
         let rest = rest.split('#').next().unwrap_or_default();
         let (path, qualifiers) = rest.split_once('?').unwrap_or((rest, ""));
         let (path, version) = path.rsplit_once('@').unwrap_or((path, ""));
@@ -199,9 +205,11 @@ impl Artifact {
                 .find(|(key, _)| *key == name)
                 .map(|(_, value)| decode(value))
         };
+
         if !matches!(kind, "oci" | "docker") {
             return Self::of_version(version);
         }
+
         let name = last_segment(&path);
         let repository = match qualifier("repository_url") {
             Some(url) if last_segment(&url) == name => url,
@@ -214,6 +222,7 @@ impl Artifact {
             version if is_sha256(&version) => (qualifier("tag"), Some(format!("sha256:{version}"))),
             version => (Some(version), None),
         };
+
         let tag = tag.as_deref().filter(|tag| !tag.is_empty());
         let image = ImageRef {
             repository: &repository,

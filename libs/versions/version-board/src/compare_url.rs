@@ -24,6 +24,7 @@ pub fn find_repository(link: &str) -> Option<String> {
     let url = Url::parse(link).ok()?;
     let host = url.host_str()?;
     let path = url.path().trim_matches('/');
+
     // GitLab's projects may be nested; `-` separates them from their pages.
     let (repository, end) = match path.split_once("/-/") {
         Some((project, _)) => (project, GITLAB_END),
@@ -38,6 +39,7 @@ pub fn find_repository(link: &str) -> Option<String> {
         ),
         None => return None,
     };
+
     let address = url.join(&format!("/{repository}{end}")).ok()?;
     repository.contains('/').then(|| address.into())
 }

@@ -82,6 +82,7 @@ impl DeployedRelease {
         let environment = environment.clone();
         let commit = release.commit;
         let image = release.image;
+
         Self {
             environment,
             at,

@@ -128,8 +128,10 @@ impl ServiceHistory {
         if let Some(release) = &mut entry.release {
             self.complete_release(release);
         }
+
         let entries = self.environments.entry(environment).or_default();
         let before = list_deployments(entries);
+
         // A total order, so that entries of the same time do not depend on their arrival.
         let order = |entry: &HistoryEntry| {
             let release = entry.release.as_ref();
@@ -142,6 +144,7 @@ impl ServiceHistory {
         entries.insert(place, entry);
         drop_repeated(entries);
         entries.drain(..entries.len().saturating_sub(MAX_ENTRIES));
+
         let after = list_deployments(entries);
         self.drop_abandoned_environments();
         compare_deployments(&before, &after)

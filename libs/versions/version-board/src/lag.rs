@@ -74,12 +74,14 @@ pub fn find_lag(
     if newest == own {
         return None;
     }
+
     let missing = list_missing(releases, (here, own), (ahead, newest));
     let since = missing
         .iter()
         .map(|position| releases[*position].first)
         .min()?;
     let count = missing.len().min(MAX_RELEASES);
+
     Some(Lag {
         environment: ahead.clone(),
         releases: u32::try_from(count).unwrap_or(u32::MAX),
@@ -105,6 +107,7 @@ fn list_missing(
     // Releases that never ran in the environment ahead are not missing.
     let candidates =
         (0..releases.len()).filter(|position| *position == newest || ran_in(*position, ahead));
+
     let lowest = Rank::new(releases, own);
     let highest = Rank::new(releases, newest);
     match lowest.order_by_number(&highest) {

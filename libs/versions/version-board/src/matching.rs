@@ -45,6 +45,7 @@ impl<'a> ReportedServices<'a> {
                 index_unique(&mut reported.by_last_part, last, name);
             }
         }
+
         let mut by_label = HashMap::<_, Vec<_>>::new();
         for workload in workloads {
             workload
@@ -52,6 +53,7 @@ impl<'a> ReportedServices<'a> {
                 .iter()
                 .for_each(|label| by_label.entry(label).or_default().push(workload));
         }
+
         for (label, parts) in by_label {
             let is_reported = reported.services.contains(label);
             let components: HashSet<_> = parts
@@ -63,11 +65,13 @@ impl<'a> ReportedServices<'a> {
                 || parts
                     .iter()
                     .any(|part| reported.find_by_image(part) == Some(label));
+
             reported
                 .charts
                 .extend((components.len() > 1 && has_row).then_some(label));
             reported.labeled.extend(is_reported.then_some(label));
         }
+
         reported
     }
 
@@ -102,10 +106,12 @@ impl<'a> ReportedServices<'a> {
         let own_name = label.or(workload.own_name.as_ref());
         let mut names = own_name.into_iter().chain(&workload.part_of);
         let named = names.find(|name| self.services.contains(name));
+
         // A removed service may have a successor under another name.
         if let Some(name) = named.filter(|name| !self.removed.contains(name)) {
             return Some(name.clone());
         }
+
         // A pipeline may report a service under another name than its label, so the image finds it. But if another
         // workload's label names the reported service, this one is a different service with the same image.
         let by_image = self
@@ -113,6 +119,7 @@ impl<'a> ReportedServices<'a> {
             .filter(|name| label.is_none() || !self.labeled.contains(name));
         let by_last_part =
             own_name.and_then(|name| self.by_last_part.get(name.as_str()).copied().flatten());
+
         let found = by_image.or(by_last_part).or(named).or(own_name);
         found.cloned().or_else(|| {
             ImageRef::parse(workload.images.first()?)

@@ -121,6 +121,7 @@ impl Release {
         if let (Some(own), Some(others)) = (&self.commit, &other.commit) {
             return Some(is_same_commit(own, others) && !self.is_rebuild_of(other));
         }
+
         let own = self.image_ref();
         let others = other.image_ref();
         if let (Some(own), Some(others)) = (own.digest, others.digest) {
@@ -135,6 +136,7 @@ impl Release {
                 Some(is_same)
             };
         }
+
         let by_tag = |release: &Self, image: ImageRef<'_>| release.compare_tag(image.fixed_tag()?);
         by_tag(self, others).or_else(|| by_tag(other, own))
     }

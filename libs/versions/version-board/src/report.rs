@@ -125,15 +125,18 @@ impl ReportBody {
                 "expected no version, commit or image, because `removed` is true",
             );
         }
+
         let by = checker.check_text("by", self.by, MAX_PERSON_LENGTH);
         let link = checker.check_link("link", self.link);
         let repository = checker.check_link("repository", self.repository);
         let at = checker.check_time(self.at, now);
+
         let (Some(service), Some(environment), true) =
             (service, environment, checker.problems.is_empty())
         else {
             return Err(checker.problems);
         };
+
         let repository = repository.or_else(|| find_repository(link.as_deref()?));
         let release = (!self.removed).then_some(release);
         let entry = HistoryEntry {
@@ -143,6 +146,7 @@ impl ReportBody {
             link,
             source: ReportSource::Pipeline,
         };
+
         Ok(DeploymentReport {
             service,
             environment,
@@ -236,6 +240,7 @@ impl FieldChecker {
         let url = Url::parse(&link)
             .ok()
             .filter(|url| matches!(url.scheme(), "http" | "https"));
+
         match url {
             Some(url) if url.username().is_empty() && url.password().is_none() => Some(url.into()),
             Some(_) => {

@@ -176,6 +176,7 @@ impl RunningWorkload {
                 text: "scaled to 0".to_owned(),
             };
         }
+
         if self.is_complete() {
             let text = match pods.old() {
                 0 => String::new(),
@@ -191,6 +192,7 @@ impl RunningWorkload {
                 text,
             };
         }
+
         if let Some(reason) = self.find_failure(problem, deadline, clock) {
             let text = format!("{}: {reason}", self.describe_pods(""));
             return RolloutStatus {
@@ -198,6 +200,7 @@ impl RunningWorkload {
                 text,
             };
         }
+
         let state = if self.is_rolling_out() {
             RolloutState::Rolling
         } else {
@@ -222,6 +225,7 @@ impl RunningWorkload {
         if let Some(problem) = problem.filter(|problem| problem.is_failure()) {
             return Some(problem.to_string());
         }
+
         // The problem of a pod says more than the condition of its workload.
         let explain = |reason: &str| {
             Some(problem.map_or_else(|| reason.to_owned(), |problem| problem.to_string()))

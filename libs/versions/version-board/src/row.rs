@@ -74,9 +74,11 @@ pub fn build_row(input: &RowInput<'_>, clock: &mut BoardClock) -> Option<Service
             cell,
         })
     });
+
     let mut cells: Vec<_> = cells.collect();
     assign_letters(&mut cells);
     assign_lags(input.summary, &mut cells, clock);
+
     let cells = cells
         .into_iter()
         .map(|one| (one.environment.clone(), one.cell))
@@ -95,6 +97,7 @@ pub fn list_unreported(input: &RowInput<'_>) -> Vec<(Name, HistoryEntry)> {
         let (main, image) = input.find_main_workload(view, input.summary.wanted(view.name))?;
         let at = main.images_changed?;
         let release = Release::of_image(image);
+
         let is_complete = main.pods.desired > 0 && main.is_complete();
         let is_new = input
             .summary
@@ -102,6 +105,7 @@ pub fn list_unreported(input: &RowInput<'_>) -> Vec<(Name, HistoryEntry)> {
             .is_none_or(|(last_at, last)| {
                 at > last_at && last.is_none_or(|last| last.compare(&release) == Some(false))
             });
+
         let entry = HistoryEntry {
             at,
             release: Some(release),
@@ -128,6 +132,7 @@ impl RowInput<'_> {
         let repository = release
             .map(|release| release.image_ref().repository)
             .filter(|repository| !repository.is_empty());
+
         let images = |workload: &'a RunningWorkload| {
             workload
                 .images
@@ -140,6 +145,7 @@ impl RowInput<'_> {
             .flat_map(|(workload, _)| images(workload));
         let reported =
             all.filter(|(_, image)| Some(ImageRef::parse(image).repository) == repository);
+
         // `false` is less than `true`.
         reported
             .min_by_key(|(workload, _)| workload.pods.desired == 0)
@@ -185,6 +191,7 @@ impl RowInput<'_> {
         // A service that was reported as removed should not run at all.
         let is_other =
             wanted_release.map_or(wanted.is_some(), |wanted| wanted.differs_from(&release));
+
         let sum = |count: fn(&RunningWorkload) -> u32| {
             Some(view.workloads.iter().map(|(one, _)| count(one)).sum())
         };
@@ -194,10 +201,12 @@ impl RowInput<'_> {
             ..new_cell()
         };
         (cell.state, cell.text) = (to_cell_state(status.state), status.text);
+
         // Prefers the time in the history: a restart changes the template's time, but deploys no other release.
         let last = self.summary.last_deployment(view.name);
         let known = last.filter(|(_, last)| last.is_some_and(|last| last.is_same(&release)));
         cell.at = known.map(|(at, _)| at).or(main.images_changed);
+
         match wanted {
             Some(wanted) if is_other => self.set_drift(&mut cell, &release, main, wanted, clock),
             Some(wanted) => {
@@ -208,6 +217,7 @@ impl RowInput<'_> {
             }
             None => {}
         }
+
         match self.describe_trial(view, main, image) {
             Some(trial) if cell.state == CellState::Failed => {
                 cell.text = format!("{}; {trial}", cell.text)
@@ -216,6 +226,7 @@ impl RowInput<'_> {
             Some(trial) => (cell.state, cell.text) = (CellState::RollingOut, trial),
             None => {}
         }
+
         cell.version = release.label().to_owned();
         cell.commit.clone_from(&release.commit);
         cell.image = Some(image.to_owned());
@@ -262,6 +273,7 @@ impl RowInput<'_> {
                 worst
             }
         });
+
         worst.unwrap_or(RolloutStatus {
             state: RolloutState::Complete,
             text: String::new(),
@@ -284,6 +296,7 @@ impl RowInput<'_> {
                 .map_or("nothing", Release::label)
                 .to_owned(),
         );
+
         let is_report_newer = main
             .images_changed
             .is_none_or(|changed| wanted.at.duration_since(changed) >= TIME_PRECISION);
@@ -295,6 +308,7 @@ impl RowInput<'_> {
             ),
             None => format!("{} instead of nothing", running.label()),
         };
+
         match cell.state {
             CellState::Stopped => {}
             CellState::Failed => cell.text = format!("{}; {difference}", cell.text),
@@ -341,6 +355,7 @@ fn build_reported_cell(
         }
         Some(_) => (CellState::RollingOut, format!("waiting for {label}")),
     };
+
     let version = label.to_owned();
     let commit = release.commit.clone();
     let image = release.image.clone();
@@ -355,6 +370,7 @@ fn build_reported_cell(
     if deadline.is_some() {
         cell.wanted = Some(cell.version.clone());
     }
+
     add_details(&mut cell, wanted);
     (release, cell)
 }

@@ -96,12 +96,14 @@ impl ServiceSummary {
                     source,
                     ..
                 } = entry;
+
                 let release = entry.release.map(Arc::new);
                 if let Some(release) = release.as_ref().filter(|release| !release.is_unknown()) {
                     remember_release(&mut known, release, environment, at);
                 }
                 summary.was_deployed |= release.is_some();
                 summary.last_deployment = Some((at, release.clone()));
+
                 if source == ReportSource::Pipeline {
                     summary.wanted = Some(WantedRelease {
                         release,
@@ -113,6 +115,7 @@ impl ServiceSummary {
             }
             environments.insert(environment.clone(), summary);
         }
+
         let mut releases: Vec<_> = known.into_values().collect();
         releases.sort_by_cached_key(|known| (known.first, identify_build(&known.release)));
         let mut summary = Self {
@@ -120,6 +123,7 @@ impl ServiceSummary {
             environments,
             releases,
         };
+
         summary.drop_old_releases();
         summary.merge_equal_releases();
         summary
@@ -200,6 +204,7 @@ impl ServiceSummary {
         let current: Vec<_> = last_deployments
             .filter_map(|(_, release)| release.clone())
             .collect();
+
         let mut older = self.releases.len().saturating_sub(MAX_RELEASES);
         let mut follows_current = false;
         self.releases.retain(|known| {

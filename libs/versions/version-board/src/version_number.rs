@@ -45,6 +45,7 @@ impl<'a> VersionNumber<'a> {
             .split_terminator('.')
             .map(parse_number)
             .collect::<Option<Vec<_>>>()?;
+
         let start = start.strip_suffix(['v', 'V']).unwrap_or(start);
         let series = (numbers.len() == 1).then(|| start.trim_end_matches(SEPARATORS));
         if let Some(series) = series {
@@ -59,6 +60,7 @@ impl<'a> VersionNumber<'a> {
                 return None;
             }
         }
+
         while numbers.last() == Some(&0) {
             numbers.pop();
         }

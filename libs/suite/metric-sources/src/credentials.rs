@@ -180,6 +180,7 @@ impl Credentials {
                 }
             }
         }
+
         // A credential may be part of another one, or of its encoded form.
         hidden.sort_by_key(|value| std::cmp::Reverse(value.len()));
         hidden
@@ -226,6 +227,7 @@ impl Credentials {
                 .await
                 .map_err(|error| ReadError::Refused(format!("the file `{path}`: {error}")))?,
         };
+
         // Editors and `echo` end a file with a line break.
         Ok(text.trim_end_matches(['\r', '\n']).to_owned())
     }
@@ -246,6 +248,7 @@ impl Credentials {
                 "the API server does not answer within {READ_TIMEOUT:?}"
             ))
         })??;
+
         let refused =
             |reason| ReadError::Refused(format!("the Secret `{namespace}/{name}` {reason}"));
         let encoded = secret
@@ -278,6 +281,7 @@ fn list_url_parts(text: &str) -> Vec<String> {
     let Ok(url) = Url::parse(text) else {
         return vec![];
     };
+
     let host = url.host_str().unwrap_or_default();
     let address = url
         .port_or_known_default()
@@ -292,11 +296,13 @@ fn list_url_parts(text: &str) -> Vec<String> {
             .decode_utf8_lossy()
             .into_owned(),
     );
+
     for (_, value) in url.query_pairs() {
         // A parameter can name another server.
         parts.extend(value.rsplit_once(':').map(|(host, _)| host.to_owned()));
         parts.push(value.into_owned());
     }
+
     parts.retain(|part| !part.is_empty());
     parts
 }

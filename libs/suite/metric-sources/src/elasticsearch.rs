@@ -128,12 +128,14 @@ impl Elasticsearch {
             &[index, "_search"],
             &[("allow_partial_search_results", "false")],
         );
+
         let answer: SearchAnswer = self
             .http
             .post(url, "application/json", body.to_string())
             .await?
             .json()?;
         let answer = answer.check_complete()?;
+
         // The server refuses an unknown name, but not a pattern without matches. `when_empty` must not turn a
         // misspelled pattern into a number.
         if answer.has_no_index() {

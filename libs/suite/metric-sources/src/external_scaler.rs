@@ -121,6 +121,7 @@ impl ExternalScaler {
         if !self.is_active(query, workload).await? {
             return Ok(Measurement::Value(0.0));
         }
+
         let metric = self.find_metric(query, workload).await?;
         let target = read_number(metric.target_size_float, metric.target_size);
         if target.is_nan() || target <= 0.0 {
@@ -130,6 +131,7 @@ impl ExternalScaler {
             );
             return Err(SourceError::UnexpectedAnswer(reason));
         }
+
         Ok(
             match self.read_value(workload, &metric.metric_name).await? {
                 Measurement::Value(value) => Measurement::of((value / target).max(1.0)),
@@ -226,6 +228,7 @@ impl ExternalScaler {
             other => (key, other.to_string()),
         });
         let scaler_metadata = std::iter::once(address).chain(metadata).collect();
+
         let workload = query.workload.as_ref();
         let workload = workload
             .ok_or_else(|| SourceError::setting("source", "needs a rule with a workload"))?;

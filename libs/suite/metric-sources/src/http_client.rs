@@ -50,10 +50,12 @@ impl HttpClients {
             identity,
             direct,
         };
+
         let mut clients = self.0.lock();
         if let Some(client) = clients.get(&key) {
             return Ok(client.clone());
         }
+
         if clients.len() >= MAX_CLIENTS {
             clients.clear();
         }
@@ -70,12 +72,14 @@ fn create_client(key: &ClientKey) -> Result<Client, SourceError> {
         .connect_timeout(CONNECT_TIMEOUT)
         // A redirect could lead to an address that the guard has not checked, and would repeat credentials there.
         .redirect(Policy::none());
+
     if key.guard != AddressGuard::AllowAll {
         builder = builder.dns_resolver(key.guard.clone());
     }
     if key.direct {
         builder = builder.no_proxy();
     }
+
     if key.identity.is_some() {
         let certificates = Certificates {
             authorities: key.ca.clone(),
@@ -89,6 +93,7 @@ fn create_client(key: &ClientKey) -> Result<Client, SourceError> {
     } else if let Some(pem) = &key.ca {
         builder = builder.tls_certs_only(parse_certificates(pem)?);
     }
+
     builder
         .build()
         .map_err(|error| SourceError::setting("ca", error.to_string()))

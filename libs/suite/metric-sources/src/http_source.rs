@@ -141,6 +141,7 @@ impl HttpSource {
                     .connections
                     .http
                     .find(&url, &self.guard, ca.as_ref(), identity)?;
+
             let mut request = client
                 .request(method, url)
                 .headers(self.headers.clone())
@@ -148,9 +149,11 @@ impl HttpSource {
             if let Some((content_type, body)) = body {
                 request = request.header(CONTENT_TYPE, content_type).body(body);
             }
+
             let sent = self.log_in(request).await?.send().await;
             let mut response = sent.map_err(|error| self.unreachable(error))?;
             let body = self.read_body(&mut response).await?;
+
             if response.status().is_success() {
                 return Ok(HttpAnswer(body));
             }

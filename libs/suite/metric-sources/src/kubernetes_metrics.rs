@@ -88,11 +88,13 @@ impl Source for KubernetesMetrics {
             .await?;
         let resource = Resource::parse(query.setting("resource"));
         let idle_below = query.setting("idle_below").parse().unwrap_or(0.0);
+
         // The pods without recent metrics may be working.
         let mut work: PodValues = metrics
             .iter()
             .map(|pod| (pod.name().to_owned(), f64::NAN))
             .collect();
+
         for pod in self.select_recent(metrics.iter().collect())? {
             let used = pod.usage(resource)?;
             work.insert(
@@ -123,6 +125,7 @@ impl KubernetesMetrics {
                 "needs a rule with a workload",
             ));
         };
+
         let resource = match kind {
             WorkloadKind::Deployment => "deployments",
             WorkloadKind::StatefulSet => "statefulsets",
@@ -132,6 +135,7 @@ impl KubernetesMetrics {
             .read("apis/apps/v1", namespace, resource, name)
             .await
             .map_err(describe_error)?;
+
         Ok(Selection {
             namespace,
             selector: workload.selector()?,
@@ -168,6 +172,7 @@ impl KubernetesMetrics {
         if running.is_empty() {
             return Err(MissingReason::Empty.into());
         }
+
         let recent = self.select_recent(
             metrics
                 .iter()
@@ -178,6 +183,7 @@ impl KubernetesMetrics {
             .into_iter()
             .map(|one| (running[one.name()], one))
             .collect();
+
         // A start takes much CPU, which is not load. A total keeps it, because it would lose the pod's load, too.
         if resource == Resource::Cpu && measure != "total" {
             let now = Timestamp::now();
@@ -188,6 +194,7 @@ impl KubernetesMetrics {
                 "all pods with metrics are still starting".to_owned(),
             ));
         }
+
         let used = counted
             .iter()
             .map(|(_, metrics)| metrics.usage(resource))
@@ -210,6 +217,7 @@ impl KubernetesMetrics {
                         .sum::<Result<f64, _>>()?
             }
         };
+
         Ok(match u32::try_from(count) {
             Ok(pods) if count < ready && value.is_finite() => {
                 Measurement::PartialAverage { value, pods }

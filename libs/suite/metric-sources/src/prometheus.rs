@@ -165,6 +165,7 @@ impl Source for Prometheus {
             Ok((pod, series.value.number()?))
         });
         let mut pods = add_up_pods(values.collect::<Result<Vec<_>, SourceError>>()?);
+
         if let Some(lost) = self.write_outage_query(query.setting("query")).await? {
             // A pod whose target is down has no value, but may be working.
             for pod in self
@@ -176,6 +177,7 @@ impl Source for Prometheus {
                 pods.entry(pod.clone()).or_insert(f64::NAN);
             }
         }
+
         Ok(pods)
     }
 }
@@ -198,6 +200,7 @@ impl Prometheus {
             }
             return Ok(series);
         }
+
         // The line breaks end a comment in the query.
         let newest = self
             .ask(&format!("max(timestamp(\n{query}\n))"), None)
@@ -206,6 +209,7 @@ impl Prometheus {
             self.check_targets(query).await?;
             return Err(MissingReason::Empty.into());
         };
+
         // For a computed value this is the time of the evaluation, so the age is at least the limit.
         let age = Duration::try_from_secs_f64(newest.value.0 - newest.value.number()?)
             .unwrap_or_default();
@@ -268,6 +272,7 @@ impl Prometheus {
                 answer => return answer,
             }
         }
+
         let series = self.send(query, &[]).await?;
         // Only a success shows that the parameters were the cause, because a refusal may quote the query.
         self.is_strict.store(true, Ordering::Relaxed);

@@ -170,6 +170,7 @@ impl RabbitMq {
         {
             return Ok(list.queues.clone());
         }
+
         let url = self
             .http
             .build_url(&["api", "queues", vhost], queues::parameters(with_rates));

@@ -135,6 +135,7 @@ impl RedisClient {
             }
             answer => return answer,
         };
+
         let key_type: String = parse(self.run(key, &command("TYPE", key)).await?)?;
         let name = match key_type.as_str() {
             // The last element may have been removed in the meantime.
@@ -147,6 +148,7 @@ impl RedisClient {
                 return Err(SourceError::Refused { address, reason });
             }
         };
+
         self.run(key, &command(name, key)).await
     }
 }

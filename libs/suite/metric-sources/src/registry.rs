@@ -167,6 +167,7 @@ impl OpenSource {
         let settings = SourceSettings::new(definition, owner, connections);
         let credentials = settings.credentials().clone();
         let timeout = settings.timeout();
+
         let created: Result<Arc<dyn Source>, _> = match factory {
             Some(factory) if credentials.contains(URL_KEY) => {
                 Ok(Arc::new(ReferencedSource::new(*factory, settings)))
@@ -178,6 +179,7 @@ impl OpenSource {
             )),
         };
         let source = created.unwrap_or_else(|error| Arc::new(InvalidSource(error)));
+
         Self {
             type_name,
             source,
@@ -206,6 +208,7 @@ impl OpenSource {
         let answer = limited
             .await
             .unwrap_or(Err(SourceError::Timeout(self.timeout)));
+
         let outcome = match &answer {
             Ok(answer) => outcome(answer),
             Err(SourceError::Missing(_)) => "missing",
@@ -213,6 +216,7 @@ impl OpenSource {
         };
         metrics::histogram!(QUERY_SECONDS, "source_type" => self.type_name, "outcome" => outcome)
             .record(began.elapsed());
+
         answer.map_err(|error| self.clean_up(error.into()))
     }
 

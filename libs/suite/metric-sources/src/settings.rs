@@ -40,6 +40,7 @@ impl SourceSettings {
                 AddressGuard::PublicOnly(connections.tenant_hosts.clone())
             }
         };
+
         let namespace = connections.own_namespace.clone();
         let cluster = connections.cluster.clone();
         let username = definition
@@ -49,6 +50,7 @@ impl SourceSettings {
         let credentials = Credentials::new(definition.credentials, owner, namespace, cluster)
             .with_username(username);
         let credentials = Arc::new(credentials);
+
         Self {
             values: definition.settings,
             credentials,

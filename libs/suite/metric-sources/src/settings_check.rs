@@ -16,12 +16,14 @@ pub(super) fn check_settings(
     if definition.credentials.contains_key(URL_KEY) {
         return Ok(());
     }
+
     let factory = BUILT_IN
         .iter()
         .find(|factory| factory.source_type.name == definition.source_type);
     let Some(factory) = factory else {
         return Ok(());
     };
+
     let owner = tenant.map_or(SourceOwner::Administrator, |name| SourceOwner::Tenant {
         namespace: name.to_owned(),
     });
@@ -50,6 +52,7 @@ pub(super) fn check_quantity(source_type: &str, query: &Query, text: &str) -> Op
         );
         return Some(Problem::warning("wrong_unit", message));
     }
+
     let message = match (query.setting("measure"), query.setting("resource")) {
         ("" | "utilization", _) => {
             format!(
@@ -64,5 +67,6 @@ pub(super) fn check_quantity(source_type: &str, query: &Query, text: &str) -> Op
         }
         _ => return None,
     };
+
     Some(Problem::error("wrong_unit", message))
 }

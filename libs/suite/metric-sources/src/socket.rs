@@ -50,6 +50,7 @@ pub(super) fn open_socket<'a>(
         let Encryption::Tls { protocol } = encryption else {
             return Ok(Box::new(stream) as Box<dyn Socket>);
         };
+
         let ca = settings.credential("ca").await.map_err(io::Error::other)?;
         let identity = settings.read_identity().await.map_err(io::Error::other)?;
         let connector = if identity.is_some() {
@@ -64,6 +65,7 @@ pub(super) fn open_socket<'a>(
         } else {
             create_connector(ca.as_ref(), protocol).map_err(io::Error::other)?
         };
+
         Ok(Box::new(tls::encrypt(&connector, host, stream).await?) as Box<dyn Socket>)
     })
 }

@@ -64,6 +64,7 @@ impl SearchAnswer {
         } else {
             return Ok(self);
         };
+
         Err(SourceError::incomplete(&reason))
     }
 
@@ -97,6 +98,7 @@ impl SearchAnswer {
                 "more than {MAX_PODS} pods"
             )));
         }
+
         let buckets = pods["buckets"]
             .as_array()
             .map(Vec::as_slice)
@@ -107,6 +109,7 @@ impl SearchAnswer {
                 "no document has the field `{field}`; check `pod_label`"
             )));
         }
+
         let mut values = Vec::new();
         for bucket in buckets {
             let pod = bucket["key"].as_str().ok_or_else(|| {

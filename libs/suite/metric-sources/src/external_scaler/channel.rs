@@ -52,6 +52,7 @@ impl Channels {
         };
         let port = url.port_or_known_default().unwrap_or_default();
         let address = format!("{}:{port}", url.host_str().unwrap_or_default());
+
         let is_encrypted = url.scheme() == "https";
         let encryption = if is_encrypted {
             Encryption::Tls { protocol: "h2" }
@@ -59,6 +60,7 @@ impl Channels {
             Encryption::None
         };
         let endpoint = create_endpoint(url.scheme(), &address)?;
+
         let target = Arc::new(Target {
             settings,
             host,

@@ -50,6 +50,7 @@ pub(super) fn find_values<'a>(
     let Some(code) = mask_path(path) else {
         return Err(SourceError::setting(key, TOO_COMPLEX));
     };
+
     let size = AnswerSize::measure(answer);
     if size.estimate_visits(&code) > MAX_VISITS
         || size.estimate_selected_bytes(&code) > MAX_SELECTED_BYTES
@@ -59,6 +60,7 @@ pub(super) fn find_values<'a>(
             "may select too many values of this answer",
         ));
     }
+
     answer
         .query(path)
         .map_err(|error| SourceError::setting(key, format!("is not a JSONPath: {error}")))
@@ -181,6 +183,7 @@ pub(super) fn read_pods(found: &[&Value], pod_label: &str) -> Result<PodValues, 
             .map(|(pod, number)| (pod.clone(), parse_number(number).unwrap_or(f64::NAN)))
             .collect());
     }
+
     let mut values = Vec::new();
     for entry in found {
         let Some(pod) = entry.get(pod_label).and_then(Value::as_str) else {

@@ -154,6 +154,7 @@ impl Workload {
             match_labels,
             match_expressions,
         } = &self.spec.selector;
+
         let labels = match_labels
             .iter()
             .map(|(key, value)| Ok(format!("{key}={value}")));
@@ -172,6 +173,7 @@ impl Workload {
                 ))),
             },
         );
+
         Ok(labels
             .chain(expressions)
             .collect::<Result<Vec<_>, _>>()?

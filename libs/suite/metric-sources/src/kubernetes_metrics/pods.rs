@@ -119,6 +119,7 @@ impl Pod {
             );
             SourceError::setting("measure", reason)
         };
+
         let sidecars = self
             .spec
             .init_containers
@@ -137,6 +138,7 @@ impl Pod {
                 })
                 .sum::<Result<f64, _>>()?,
         };
+
         if request > 0.0 {
             Ok(request)
         } else {

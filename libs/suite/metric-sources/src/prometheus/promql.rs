@@ -45,6 +45,7 @@ pub(super) fn check_query(query: &str) -> Result<(), Box<Problem>> {
     if query.len() > MAX_CHECKED_BYTES {
         return Ok(());
     }
+
     let code = mask_texts(query);
     let reason = match parse_type(code.clone()) {
         Ok(ValueType::Vector | ValueType::Scalar) => return Ok(()),
@@ -55,6 +56,7 @@ pub(super) fn check_query(query: &str) -> Result<(), Box<Problem>> {
         }
         Err(reason) => reason,
     };
+
     let detail = if reason == UNEXPLAINED {
         String::new()
     } else {
@@ -118,6 +120,7 @@ fn has_extensions(code: &str) -> bool {
     let has_foreign_character = code.contains(|character: char| {
         character == '\\' || (character.is_alphabetic() && !character.is_ascii())
     });
+
     let mut words = code.split(|character: char| !character.is_alphanumeric() && character != '_');
     let mut ranges = code
         .split('[')
@@ -128,6 +131,7 @@ fn has_extensions(code: &str) -> bool {
     let has_dotted_name = names.any(|name| {
         name.starts_with(|first: char| first.is_alphabetic() || first == '_') && name.contains('.')
     });
+
     has_foreign_character
         || has_dotted_name
         || words.any(|word| {

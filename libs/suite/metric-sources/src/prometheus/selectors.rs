@@ -43,6 +43,7 @@ pub(super) fn find_selectors(query: &str) -> Vec<String> {
     {
         let next = tokens.peek().copied().unwrap_or_default();
         let is_call = next == "(" || is_one_of(next, &["by", "without"]);
+
         let mut selector = String::new();
         if next == "(" && is_one_of(token, &["with"]) {
             return vec![];
@@ -60,10 +61,12 @@ pub(super) fn find_selectors(query: &str) -> Vec<String> {
             };
             selector = format!("{token}{labels}");
         }
+
         if !selector.is_empty() && !selectors.contains(&selector) {
             selectors.push(selector);
         }
     }
+
     selectors
 }
 
@@ -113,12 +116,14 @@ fn split_tokens(query: &str) -> Vec<&str> {
                 end.unwrap_or(rest.len()).max(first.len_utf8())
             }
         };
+
         let (token, later) = rest.split_at(length);
         if first != '#' {
             tokens.push(token);
         }
         rest = later.trim_start();
     }
+
     tokens
 }
 

@@ -49,6 +49,7 @@ pub(super) async fn count_held_messages(
         "connection_details,messages_unacknowledged",
     ));
     let (connections, channels) = tokio::try_join!(connections, channels)?;
+
     Ok(join_pods(
         &connections.json::<Vec<Connection>>()?,
         &channels.json::<Vec<Channel>>()?,
@@ -93,6 +94,7 @@ fn join_pods(
     let pods: BTreeMap<&str, &str> = named()
         .map(|(connection, pod)| (connection.name.as_str(), pod))
         .collect();
+
     let connected = named().map(|(connection, pod)| {
         (
             pod.to_owned(),
@@ -103,6 +105,7 @@ fn join_pods(
             },
         )
     });
+
     let held = channels.iter().filter_map(|channel| {
         let pod = *pods.get(channel.connection_details["name"].as_str()?)?;
         // A new channel has no number for some seconds.
@@ -111,5 +114,6 @@ fn join_pods(
             channel.messages_unacknowledged.as_f64().unwrap_or(f64::NAN),
         ))
     });
+
     add_up_pods(connected.chain(held))
 }

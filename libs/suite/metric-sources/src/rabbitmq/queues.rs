@@ -116,6 +116,7 @@ impl QueueProperty {
             );
             SourceError::UnexpectedAnswer(reason)
         };
+
         let ready = &queue.messages_ready;
         let unacknowledged = &queue.messages_unacknowledged;
         match self {
@@ -149,6 +150,7 @@ pub(super) fn select_queues<'q>(
         .filter(|queue| matches_pattern(pattern, &queue.name));
     let (selected, streams): (Vec<&Queue>, Vec<&Queue>) =
         matching.partition(|queue| with_streams || !queue.is_stream());
+
     if selected.is_empty()
         && let Some(stream) = streams.first()
     {
@@ -158,6 +160,7 @@ pub(super) fn select_queues<'q>(
         );
         return Err(SourceError::setting("queue", reason));
     }
+
     Ok(selected)
 }
 

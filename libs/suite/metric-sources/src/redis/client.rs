@@ -96,17 +96,20 @@ impl RedisClient {
         let mut address = start;
         let mut asking = false;
         let mut redirects = 0;
+
         loop {
             let error = match self.find_node(&address).send(command, asking).await {
                 Ok(value) => return Ok((address, value)),
                 Err(error) => error,
             };
+
             if redirects >= MAX_REDIRECTS {
                 return Err(error);
             }
             let Some(next) = error.redirect_address() else {
                 return Err(error);
             };
+
             (address, asking) = (next, error.refusal() == Some(ServerErrorKind::Ask));
             redirects += 1;
         }

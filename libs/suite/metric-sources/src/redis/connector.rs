@@ -43,6 +43,7 @@ impl SourceConnector {
             .text("username")
             .map(str::to_owned)
             .or_else(|| parse_username(url));
+
         Ok(Self {
             encryption,
             username,

@@ -22,11 +22,13 @@ pub(super) fn read_group(
     let group = group.ok_or_else(|| {
         SourceError::setting("group", format!("the stream has no group `{name}`"))
     })?;
+
     if measure == "stream_pending" {
         return read::<u64>(&group, "pending")
             .map(|count| count as f64)
             .ok_or_else(unexpected);
     }
+
     // Redis 6 has no lag, and later versions cannot compute it after some entries were deleted.
     let lag = read::<Option<u64>>(&group, "lag").flatten();
     lag.map(|count| count as f64).ok_or_else(|| {

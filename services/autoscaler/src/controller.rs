@@ -135,6 +135,7 @@ impl Controller {
             built_in,
         )
         .await;
+
         // Dropped, and thereby aborted, if the leadership is lost.
         let mut tasks = JoinSet::new();
         let mut stop_rules = stop.child_token();
@@ -148,12 +149,14 @@ impl Controller {
                     .await;
                 searched = is_complete.then(Instant::now);
             }
+
             if let Some(set) = changed {
                 // A running round ends normally. The first round under the new rules waits for it.
                 stop_rules.cancel();
                 stop_rules = stop.child_token();
                 self.start_rules(set, &reader, &mut tasks, &stop_rules);
             }
+
             self.remove_outdated_claims(&reader).await;
             while tasks.try_join_next().is_some() {}
             if stop
@@ -164,6 +167,7 @@ impl Controller {
                 break;
             }
         }
+
         while tasks.join_next().await.is_some() {}
     }
 
@@ -190,6 +194,7 @@ impl Controller {
             problems = set.problems.len(),
             "read the scaling rules"
         );
+
         let sources = Sources::new(
             metric_sources::BUILT_IN,
             set.sources.values().cloned(),
@@ -198,6 +203,7 @@ impl Controller {
         let rules = Arc::new(LoadedRules { set, sources });
         self.memories.add_claims(rules.set.claimed.keys());
         self.rules.store(rules.clone());
+
         self.memories.mark_removed(
             |name| rules.set.rules.contains_key(name) || reader.may_have_unread_rule(name),
             Timestamp::now(),
@@ -205,6 +211,7 @@ impl Controller {
         self.states
             .lock()
             .retain(|name, _| rules.set.rules.contains_key(name));
+
         tasks.spawn(self.clone().learn_patterns(rules.clone(), stop.clone()));
         // Rules that start together share their first measurements.
         let first = Timestamp::now();

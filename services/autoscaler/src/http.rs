@@ -50,6 +50,7 @@ impl Autoscaler {
     fn find_rule(&self, caller: &Caller, name: &str) -> Result<FoundRule, HttpError> {
         let controller = self.controller()?;
         let rules = controller.rules();
+
         let visible = rules
             .set
             .rules
@@ -59,6 +60,7 @@ impl Autoscaler {
         let matching: Vec<&str> = names
             .filter(|known| known.rsplit('/').next() == Some(name) || *known == name)
             .collect();
+
         let found = match matching[..] {
             _ if matching.contains(&name) => name.to_owned(),
             [only] => only.to_owned(),
@@ -75,6 +77,7 @@ impl Autoscaler {
                 return Err(HttpError::conflict("ambiguous", detail));
             }
         };
+
         Ok(FoundRule {
             controller,
             rules,

@@ -132,6 +132,7 @@ impl Candidate {
                     self.lead_under_lease(name, lease, &lead).await;
                 }
             }
+
             // Gives another replica the chance to take over if this one has failed.
             stop.run_until_cancelled(tokio::time::sleep(RETRY_INTERVAL * 3))
                 .await;
@@ -149,6 +150,7 @@ impl Candidate {
         let (requests, received) = mpsc::channel(MAX_WAITING_WRITES);
         let leadership = Leadership::new(writes.clone(), Some(requests));
         let mut keeper = LeaseKeeper::new(self, name, lease, writes, received);
+
         let leading = async {
             self.invalidate_open_writes(&leadership).await;
             lead(leadership).await;
@@ -157,6 +159,7 @@ impl Candidate {
             () = leading => false,
             () = keeper.keep() => true,
         };
+
         if is_lost {
             tracing::warn!(lease = name.name, "lost the leadership");
         } else {

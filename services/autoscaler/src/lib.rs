@@ -101,12 +101,14 @@ impl Autoscaler {
             age: SignedDuration::from_hours(24 * i64::from(config.recording_days)),
             bytes: u64::from(config.recording_mib) << 20,
         };
+
         let workloads = Workloads::new(client.clone(), &config.scaling_namespaces);
         let name = Some(config.scaling_lease.clone()).filter(|name| !name.is_empty());
         let lease = name.map(|name| LeaseName {
             namespace: namespace.to_owned(),
             name,
         });
+
         let connections = Connections::new(Some(client), namespace)
             .allow_tenant_hosts(&config.scaling_tenant_hosts)
             .allow_task_rabbitmq(task_rabbitmq);
@@ -119,6 +121,7 @@ impl Autoscaler {
                 .filter(|path| !path.as_os_str().is_empty()),
             built_in_rules: built_in_rules.into(),
         };
+
         let candidate = Candidate::new(
             workloads,
             lease,
@@ -233,12 +236,14 @@ pub async fn run(
     let namespace = &connection.namespace;
     let autoscaler = Autoscaler::new(&context, client, namespace, &config, "", &Secret::default());
     autoscaler.add_readiness_checks();
+
     let figures = ClusterFlow::new(
         &config.prometheus_url,
         autoscaler.0.dependencies.workloads.clone(),
         namespace,
     )?;
     let routes = routes(&autoscaler).merge(system::routes(Arc::new(figures)));
+
     let serving = async {
         let Some(address) = config.listen else {
             return anyhow::Ok(());
@@ -255,10 +260,12 @@ pub async fn run(
         .await;
         Ok(())
     };
+
     let scaling = async {
         autoscaler.scale(shutdown.clone()).await;
         Ok(())
     };
+
     // An error of either one ends both.
     tokio::try_join!(serving, scaling).map(drop)
 }

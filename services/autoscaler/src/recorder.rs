@@ -140,6 +140,7 @@ impl Recorder {
             .iter_mut()
             .for_each(|block| edit(&mut block.recording));
         edit(&mut self.current.lock().recording);
+
         for block in self.records.list_recordings().await? {
             let Some(body) = self.records.read_recording(block).await? else {
                 continue;
@@ -147,6 +148,7 @@ impl Recorder {
             let Ok(stored) = Recording::decode(&body) else {
                 continue;
             };
+
             let mut edited = stored.clone();
             edit(&mut edited);
             if edited.size() < stored.size() {
@@ -157,6 +159,7 @@ impl Recorder {
                     .map(|own| if own == block { new } else { own });
             }
         }
+
         self.recent.lock().edit(edit);
         Ok(())
     }
@@ -173,6 +176,7 @@ impl Recorder {
         if finished.len() > MAX_WAITING_BLOCKS {
             finished.pop_front();
         }
+
         while let Some(block) = finished.front() {
             self.store_block(block.start, &block.recording, block.stored)
                 .await?;
@@ -181,6 +185,7 @@ impl Recorder {
                 .apply(&self.records, Timestamp::now())
                 .await?;
         }
+
         self.store_current_block().await
     }
 

@@ -90,6 +90,7 @@ impl RuleMemories {
                 }
                 Err(_) => {}
             }
+
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     }

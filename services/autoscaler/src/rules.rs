@@ -95,6 +95,7 @@ impl RuleReader {
             tracing::warn!(%error, "could not read the last valid rules; files with problems have none");
             BTreeMap::new()
         });
+
         Self {
             context: context.clone(),
             workloads: workloads.clone(),
@@ -188,6 +189,7 @@ impl RuleReader {
             .iter()
             .filter_map(|key| self.texts.get(key));
         let shareable_sources: Vec<_> = texts.flat_map(RuleText::sources).cloned().collect();
+
         let mut is_changed = false;
         let mut found = BTreeSet::from(administrator_keys);
         for config_map in config_maps {
@@ -212,6 +214,7 @@ impl RuleReader {
                 tokio::task::yield_now().await;
             }
         }
+
         for key in self.find_unlisted_entries() {
             let scope = self
                 .find_scope(key.namespace().unwrap_or_default(), &shareable_sources)
@@ -221,6 +224,7 @@ impl RuleReader {
             }
             found.insert(key);
         }
+
         let before = self.texts.len();
         self.texts.retain(|key, _| found.contains(key));
         is_changed || self.texts.len() != before

@@ -72,6 +72,7 @@ impl Controller {
                 }
             }
         }
+
         Some(FoundAutoscalers::Complete(found))
     }
 
@@ -86,6 +87,7 @@ impl Controller {
                 "the rule `{other}` already scales {workload}; set `mode: observe` in one of them"
             ));
         }
+
         let by_namespace = self.other_autoscalers.load();
         let Some(known) = by_namespace.get(&workload.namespace) else {
             return Some(format!(

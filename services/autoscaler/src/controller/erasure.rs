@@ -50,12 +50,14 @@ impl Controller {
             name.split_once('/')
                 .is_some_and(|(owner, _)| owner == namespace)
         };
+
         let rules = self.rules();
         let definitions = rules.set.rules.values().map(|rule| &rule.definition);
         let used: HashSet<&Query> = definitions
             .flat_map(|rule| rule.queries())
             .map(AsRef::as_ref)
             .collect();
+
         self.dependencies
             .recorder
             .edit_recordings(|recording| {
@@ -78,11 +80,13 @@ impl Controller {
                 recording.retain_decisions(|decision| !is_own(&decision.rule));
             })
             .await?;
+
         if !self.memories.erase_removed(is_own, STORE_TIMEOUT).await {
             return Err(blobs::Error::Unavailable(
                 "the state of the rules was not stored".to_owned(),
             ));
         }
+
         self.dependencies
             .context
             .records

@@ -60,9 +60,11 @@ impl Controller {
         if new.is_empty() {
             return;
         }
+
         let Some(recording) = stop.run_until_cancelled(self.read_recordings(&new)).await else {
             return;
         };
+
         for query in &new {
             for (at, measurement) in recording.measurements(query) {
                 if let Measurement::Value(value) = measurement {
@@ -70,6 +72,7 @@ impl Controller {
                 }
             }
         }
+
         self.patterns.learned.lock().extend(new);
     }
 

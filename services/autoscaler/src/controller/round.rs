@@ -80,6 +80,7 @@ impl Controller {
         if let Some(reason) = self.find_refusal(rule) {
             return self.report_problem(rule, state, &reason, true).await;
         }
+
         let began = Instant::now();
         let measured_at = Timestamp::now();
         let measurements = measure(rules, &rule.definition, due).await;
@@ -87,12 +88,14 @@ impl Controller {
             .recorder
             .add_measurements(due, &measurements);
         self.patterns.learn(&rule.definition, due, &measurements);
+
         let result = {
             let _lock = state.decision_lock.lock().await;
             self.decide_and_act(rules, rule, &measurements, measured_at)
                 .await
         };
         metrics::histogram!("autoscaler_round_seconds").record(began.elapsed());
+
         match result {
             Ok(result) => self.report_result(rule, state, result).await,
             // The changed rule reports its own rounds.
@@ -125,6 +128,7 @@ impl Controller {
                     error.into()
                 }
             })?;
+
             let now = Timestamp::now();
             check_age(measured_at, now)?;
             let memory = self.read_memory(rule, &workload, now).await?;
@@ -138,6 +142,7 @@ impl Controller {
                 decide(&rule.definition, &input, &memory, now)
             };
             self.memories.set(&rule.name, memory);
+
             if let Some(step) = self
                 .take_step(rules, rule, &workload, decision, now)
                 .await?
@@ -151,6 +156,7 @@ impl Controller {
                 });
             }
         }
+
         Err(RoundError::Contended)
     }
 
@@ -189,6 +195,7 @@ impl Controller {
         let Some(at) = workload.set_by_hand_at else {
             return Ok(());
         };
+
         // If the last round has seen zero, `decide` knows whether a person or the rule had set it.
         let may_have_missed_zero = memory
             .replicas
@@ -202,6 +209,7 @@ impl Controller {
         {
             memory.accept_replicas(workload.state.replicas);
         }
+
         Ok(())
     }
 
@@ -221,9 +229,11 @@ impl Controller {
             applied,
             decision,
         };
+
         self.dependencies.recorder.add_decision(recorded.clone());
         let before = state.set_decision(recorded.clone());
         let decision = recorded.decision;
+
         if applied && decision.from != decision.to {
             self.report_step(rule, &uid, &decision).await;
         }
@@ -272,6 +282,7 @@ impl Controller {
         if !state.set_problem(problem) {
             return;
         }
+
         let workload = &rule.definition.workload;
         tracing::warn!(rule = rule.name, %workload, reason = problem, "the rule is not applied");
         if is_lasting {

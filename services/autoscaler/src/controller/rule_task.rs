@@ -32,12 +32,14 @@ impl Controller {
         let Some(rule) = rules.set.rules.get(&name) else {
             return;
         };
+
         let state = self.state_of(&name);
         let mut due = first;
         while !stop.is_cancelled() {
             let began = Instant::now();
             // Boxed, because the future is large and most rules are idle most of the time.
             Box::pin(self.run_round(&rules, rule, &state, due)).await;
+
             let next = next_due_time(
                 Timestamp::now() + TIMER_TOLERANCE,
                 rule.definition.check_every,
@@ -55,6 +57,7 @@ impl Controller {
                 }
                 select_all(reports).await;
             };
+
             due = tokio::select! {
                 () = stop.cancelled() => return,
                 () = sleep_until(next) => next,

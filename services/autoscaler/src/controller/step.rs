@@ -35,6 +35,7 @@ impl Controller {
             }
             _ => (decision, vec![], now),
         };
+
         if decision.to == decision.from || rule.definition.mode != Mode::Active {
             let applied = decision.to == decision.from;
             return Ok(Some(StepResult { decision, applied }));
@@ -42,6 +43,7 @@ impl Controller {
         if !self.may_still_scale(rule) {
             return Err(RoundError::RuleChanged);
         }
+
         // First the costs: the Deployment chooses the pods as soon as its number of replicas is lower.
         for cost in &costs {
             self.dependencies
@@ -56,6 +58,7 @@ impl Controller {
         {
             return Ok(None);
         }
+
         let mut memory = self.memories.get(&rule.name);
         if decision.reason.cause == Cause::BusyPods {
             memory.record_reduced_step(decision.from, decision.to, now);
@@ -63,6 +66,7 @@ impl Controller {
             memory.record_step(decision.from, decision.to, now);
         }
         self.memories.set(&rule.name, memory);
+
         Ok(Some(StepResult {
             decision,
             applied: true,
@@ -98,6 +102,7 @@ impl Controller {
                 Timestamp::now(),
             )
         };
+
         let (pods, work) = Box::pin(self.read_work(rules, rule, busy)).await?;
         let mut spared = spare(&pods, &work);
         if let Ok(earlier) = &work
@@ -114,6 +119,7 @@ impl Controller {
                 Err(reason) => spared = spare(&pods, &Err(reason)),
             }
         }
+
         let now = Timestamp::now();
         check_age(decided, now)?;
         self.memories.set(&rule.name, spared.memory);
@@ -134,6 +140,7 @@ impl Controller {
                 .workloads
                 .list_pods(&rule.definition.workload)
         );
+
         let pods = pods?;
         let work = if has_work {
             work
@@ -158,11 +165,13 @@ impl Controller {
             write.finish();
             return Err(RoundError::OldDecision(age));
         }
+
         let outcome = self
             .dependencies
             .workloads
             .set_replicas(target, replicas, &workload.version)
             .await;
+
         // Without a response, the write may still arrive. It stays announced, so that the next round or the next leader
         // prevents it.
         if !matches!(outcome, Err(ClusterError::Unavailable(_))) {

@@ -40,6 +40,7 @@ pub async fn list_decisions(
     require_scope_or_admin(&caller, Scope::Read)?;
     let found = autoscaler.find_rule(&caller, &name)?;
     let start = period.start()?;
+
     let mut decisions = autoscaler
         .0
         .dependencies
@@ -50,5 +51,6 @@ pub async fn list_decisions(
         let current = found.controller.state_of(&found.name).latest().decision;
         decisions.extend(current.filter(|one| one.at >= start));
     }
+
     Ok(Json(decisions))
 }

@@ -67,6 +67,7 @@ async fn forward(
     forwarded = forwarded
         .header(FORWARDED, "true")
         .headers(copy_headers(request.headers(), &REQUEST_HEADERS));
+
     let answer = forwarded
         .body(read_body(request).await?)
         .send()
@@ -76,6 +77,7 @@ async fn forward(
             tracing::warn!(leader, %error, "could not forward a request to the leader");
             HttpError::unavailable("the replica that scales does not answer; try again")
         })?;
+
     let status = answer.status();
     let headers = copy_headers(answer.headers(), &RESPONSE_HEADERS);
     Ok((status, headers, Body::from_stream(answer.bytes_stream())).into_response())

@@ -31,6 +31,7 @@ pub async fn list_rules(
     require_scope_or_admin(&caller, Scope::Read)?;
     let controller = autoscaler.controller()?;
     let rules = controller.rules();
+
     let visible = rules
         .set
         .rules
@@ -43,6 +44,7 @@ pub async fn list_rules(
             || (!namespace.is_empty()
                 && caller.tenant.namespaces.iter().any(|own| own == namespace))
     });
+
     Ok(Json(ScalingOverview {
         rules: visible
             .map(|rule| describe_rule(&controller, rule))

@@ -46,6 +46,7 @@ pub async fn list_measurements(
     require_scope_or_admin(&caller, Scope::Read)?;
     let found = autoscaler.find_rule(&caller, &name)?;
     let start = period.start()?;
+
     let metrics = &found.rule().definition.metrics;
     let queries: Vec<_> = metrics
         .iter()
@@ -59,6 +60,7 @@ pub async fn list_measurements(
             queries.iter().any(|&(_, wanted)| **wanted == *query)
         })
         .await?;
+
     let width = Timestamp::now().duration_since(start) / MAX_POINTS;
     let series = queries.iter().map(|(metric, query)| {
         let values = recording.measurements(query).filter(|(at, _)| *at >= start);

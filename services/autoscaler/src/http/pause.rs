@@ -58,6 +58,7 @@ pub async fn pause_rule(
             "expected a time in the future",
         ));
     }
+
     let found = autoscaler.find_own_rule(&caller, &name)?;
     found
         .change_pause(Some(Pause {

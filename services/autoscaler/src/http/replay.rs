@@ -74,6 +74,7 @@ pub async fn replay_rules(
     let since = parse_start(Some(options.since.as_deref().unwrap_or("7d")))?;
     let start_up = options.start_up()?;
     let controller = autoscaler.controller()?;
+
     let body = read_body(request).await?;
     let tenant = (!caller.scopes.contains(&Scope::Admin)).then_some(&*caller.tenant);
     let set = controller
@@ -84,6 +85,7 @@ pub async fn replay_rules(
             HttpError::unprocessable("invalid-rules", "the scaling rules have problems")
                 .with_problems(problems)
         })?;
+
     let queries: HashSet<Arc<scaling::Query>> = set
         .rules
         .values()
@@ -96,6 +98,7 @@ pub async fn replay_rules(
         .recorder
         .read_recording(since, |query| queries.contains(query))
         .await?;
+
     let replaying =
         tokio::task::spawn_blocking(move || replay_all(&set, &recording, since, start_up));
     let reports = replaying

@@ -71,6 +71,7 @@ impl Candidate {
                 return Ok(None);
             }
         }
+
         match self
             .workloads
             .write_lease(name, &self.prepare_lease(name, current.unwrap_or_default()))
@@ -91,6 +92,7 @@ impl Candidate {
             .as_ref()
             .and_then(|spec| spec.lease_transitions)
             .unwrap_or_default();
+
         let mut metadata = ObjectMeta {
             name: Some(name.name.clone()),
             namespace: Some(name.namespace.clone()),
@@ -100,6 +102,7 @@ impl Candidate {
             .annotations
             .get_or_insert_default()
             .insert(URL_ANNOTATION.to_owned(), self.own_url.clone());
+
         let spec = LeaseSpec {
             holder_identity: Some(self.identity.clone()),
             lease_duration_seconds: i32::try_from(LEASE_DURATION.as_secs()).ok(),

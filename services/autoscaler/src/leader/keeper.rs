@@ -88,6 +88,7 @@ impl<'a> LeaseKeeper<'a> {
                 }
                 Err(error) => tracing::debug!(%error, "could not renew the Lease; retrying"),
             }
+
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     }

@@ -81,6 +81,7 @@ impl RuleSet {
                 set.add_rules(namespace, text);
             }
         }
+
         for paused in set
             .rules
             .values()
@@ -90,6 +91,7 @@ impl RuleSet {
                 .entry(paused.definition.workload.clone())
                 .or_insert_with(|| paused.name.clone());
         }
+
         set
     }
 
@@ -104,6 +106,7 @@ impl RuleSet {
         let owner = namespace.map_or(SourceOwner::Administrator, |name| SourceOwner::Tenant {
             namespace: name.into(),
         });
+
         let mut sources = Vec::new();
         for source in text.sources() {
             let name = full_name(namespace, &source.name);
@@ -114,6 +117,7 @@ impl RuleSet {
                 },
                 owner.clone(),
             );
+
             if self
                 .sources
                 .get(&name)
@@ -130,6 +134,7 @@ impl RuleSet {
             }
             sources.push((name, renamed));
         }
+
         self.sources.extend(sources);
         true
     }
@@ -140,6 +145,7 @@ impl RuleSet {
             .iter()
             .map(|source| source.name.as_str())
             .collect();
+
         for rule in text.rules().iter().flat_map(|file| &file.rules) {
             let name = full_name(namespace, &rule.name);
             if let Some(problem) = self.find_problem(namespace, &name) {
@@ -150,6 +156,7 @@ impl RuleSet {
                 self.problems.push(problem);
                 continue;
             }
+
             let mut rule = rule.clone();
             // Other names belong to sources that the administrator shares.
             rule.rename_sources(|source| {
@@ -160,6 +167,7 @@ impl RuleSet {
                 };
                 full_name(owner, source)
             });
+
             let conflict = claim_workload(&mut self.claimed, &rule, &name);
             self.rules.insert(
                 name.clone(),

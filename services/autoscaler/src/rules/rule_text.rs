@@ -68,11 +68,13 @@ impl RuleText {
         if self.seen.as_ref() == Some(&content) {
             return false;
         }
+
         let text = match &content.bytes {
             Ok(bytes) => document::decode(bytes).map(Cow::into_owned),
             Err(problem) => Err(problem.clone()),
         };
         self.seen = Some(content);
+
         let parsed = match &text {
             Ok(text) => RuleFile::parse_in_scope(text, catalog, scope),
             Err(problem) => Err(vec![problem.clone()]),
@@ -84,6 +86,7 @@ impl RuleText {
                 self.report(found.unwrap_or(problems));
             }
         }
+
         true
     }
 

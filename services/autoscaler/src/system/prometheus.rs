@@ -85,6 +85,7 @@ impl Prometheus {
                 Some((second, Reading::new(at, HISTORY_STEP)))
             })
             .collect();
+
         let asking = stream::iter(list_queries()).map(|query| async move {
             let from = if query.measure.has_history() {
                 start
@@ -99,6 +100,7 @@ impl Prometheus {
             .buffer_unordered(MAX_CONCURRENT_QUERIES)
             .try_collect()
             .await?;
+
         for (query, series) in &answers {
             series
                 .iter()
@@ -106,6 +108,7 @@ impl Prometheus {
         }
         let mut readings: Vec<_> = readings.into_values().collect();
         readings.iter_mut().for_each(add_missing_replicas);
+
         let has_targets = readings.last().is_some_and(has_scraped_service);
         if has_targets {
             Ok(readings)
@@ -129,6 +132,7 @@ impl Prometheus {
         url.query_pairs_mut()
             .append_pair("query", promql)
             .extend_pairs(range);
+
         let unreachable = |_| PrometheusError::Unreachable(self.url.origin().ascii_serialization());
         let response = self.http.get(url).send().await.map_err(unreachable)?;
         let status = response.status();

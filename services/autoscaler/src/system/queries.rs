@@ -34,6 +34,7 @@ pub fn list_queries() -> Vec<MeasureQuery> {
         part: None,
         promql,
     });
+
     let of_one_part = list_ballot_queries()
         .into_iter()
         .chain(list_store_queries());
@@ -75,6 +76,7 @@ fn list_service_queries() -> Vec<(Measure, String)> {
         r#"service!~"ingest|{}", {WITHOUT_PROBES}, path!~".*{WAITING_ROUTE}""#,
         CONSUMERS.join("|")
     );
+
     vec![
         (
             Measure::Replicas,
@@ -138,6 +140,7 @@ fn list_queue_queries() -> Vec<(Measure, String)> {
         format!(r#"sum by (set) (label_replace({depths}, "set", "$1", "queue", "{set}"))"#)
     };
     let seconds = RATE_WINDOW.as_secs();
+
     vec![
         (Measure::Depth, by_set("marea:queue_depth:max")),
         (
@@ -163,10 +166,12 @@ fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
             rate(metric, labels)
         )
     };
+
     // `irate` covers only the last two scrapes. A minute would mix the sizes of waiting and of counted batches.
     let irate = |metric| format!("irate({})", select_window(metric, ""));
     let dead_letters =
         r#"max({__name__=~"rabbitmq_(detailed_)?queue_messages", queue=~".*marea\\.dead-letter"})"#;
+
     vec![
         (
             Measure::Accepted,
@@ -209,6 +214,7 @@ fn list_store_queries() -> Vec<(Measure, &'static str, String)> {
             "sum({} or {ZERO})",
             rate(&format!("{}_count", store.histogram), "")
         );
+
         [
             (Measure::Reachable, answers),
             (Measure::Refusing, refuses),

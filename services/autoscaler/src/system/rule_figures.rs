@@ -11,6 +11,7 @@ impl Autoscaler {
         let Some(controller) = self.0.controller.load_full() else {
             return vec![];
         };
+
         let rules = controller.rules();
         let figures = rules.set.rules.values().filter_map(|rule| {
             let metric = rule.definition.metrics.first()?;
@@ -27,6 +28,7 @@ impl Autoscaler {
                     Measurement::PartialAverage { .. } | Measurement::Missing(_) => None,
                 }
             });
+
             Some(RuleFlow {
                 name: rule.name.clone(),
                 simulated,

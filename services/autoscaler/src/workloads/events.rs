@@ -73,6 +73,7 @@ fn describe_event(
     // Unique, because Events of one workload are seconds apart.
     let name = Some(format!("{}.{:x}", workload.name, now.as_nanosecond()));
     let end = message.floor_char_boundary(MAX_MESSAGE_BYTES);
+
     Event {
         metadata: ObjectMeta {
             name,

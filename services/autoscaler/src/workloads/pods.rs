@@ -61,6 +61,7 @@ impl Workloads {
         if selector.is_empty() {
             return Ok(vec![]);
         }
+
         let list = self
             .send(
                 self.pod_api(&workload.namespace)

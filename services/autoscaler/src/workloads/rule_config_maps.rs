@@ -39,12 +39,14 @@ impl Workloads {
         } else {
             &self.namespaces
         };
+
         let lists = join_all(
             namespaces
                 .iter()
                 .map(|namespace| self.list_rules_in(namespace)),
         )
         .await;
+
         let mut config_maps = Vec::new();
         let mut errors = ListErrors::new();
         for (namespace, list) in namespaces.iter().zip(lists) {
@@ -55,6 +57,7 @@ impl Workloads {
                 }
             }
         }
+
         config_maps.sort_unstable();
         (config_maps, errors)
     }

@@ -102,6 +102,7 @@ impl Workloads {
             field_manager: Some(FIELD_MANAGER.to_owned()),
             ..PostParams::default()
         };
+
         match self
             .send(
                 self.api_of(workload)
@@ -177,6 +178,7 @@ fn describe_workload(object: AnyWorkload) -> Workload {
         .unwrap_or_default();
     // The API server stores 1 if a manifest has no `replicas`.
     let replicas = object.spec.replicas.unwrap_or(1);
+
     Workload {
         state: WorkloadState {
             replicas,

@@ -48,6 +48,7 @@ pub(super) fn find_last_write(entries: &[ManagedFieldsEntry]) -> ReplicasWrite {
     if let Some(person) = owners().find(|entry| is_person(entry)) {
         return ReplicasWrite::new(ReplicasWriter::Person, person);
     }
+
     // Any other writer of `scale` is an autoscaler. Its number is not kept like that of a person, even if the
     // autoscaler was deleted since.
     let is_scaled = owners().any(uses_scale);

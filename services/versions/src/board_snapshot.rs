@@ -115,6 +115,7 @@ impl BoardInput<'_> {
         let mut clock = BoardClock::new(now);
         let mut services = Vec::new();
         self.visit_rows(|row| services.extend(build_row(row, &mut clock)));
+
         let configured = self
             .environments
             .iter()
@@ -127,6 +128,7 @@ impl BoardInput<'_> {
                     .map(str::to_owned),
             });
         let mut environments: Vec<_> = configured.collect();
+
         // An environment that is not in the settings leaves the board with its last service.
         let shown: BTreeSet<_> = services.iter().flat_map(|row| row.cells.keys()).collect();
         let reported = shown.into_iter().filter(|name| !self.is_configured(name));
@@ -135,6 +137,7 @@ impl BoardInput<'_> {
             watched: false,
             problem: None,
         }));
+
         let board = VersionBoard {
             environments,
             services,
@@ -159,6 +162,7 @@ impl BoardInput<'_> {
             .chain(workloads.keys())
             .cloned()
             .collect();
+
         let unreported = ServiceSummary::default();
         for name in &names {
             let mut running = workloads.remove(name).unwrap_or_default();
@@ -172,6 +176,7 @@ impl BoardInput<'_> {
                             .is_some_and(ObservedEnvironment::is_complete),
                         workloads: running.remove(environment).unwrap_or_default(),
                     });
+
             let known = self.services.and_then(|services| services.get(name));
             let summary = known.map_or(&unreported, |known| &known.summary);
             // Adds only environments of this service. All services together may have been reported for thousands.
@@ -183,6 +188,7 @@ impl BoardInput<'_> {
                 is_watched: false,
                 workloads: vec![],
             });
+
             let environments = configured.chain(others).collect();
             visit(&RowInput {
                 name,
@@ -246,6 +252,7 @@ impl BoardInput<'_> {
             .environments
             .iter()
             .filter_map(|(environment, observed)| Some((environment, observed.as_ref()?)));
+
         watched.flat_map(move |(environment, observed)| {
             let problems = observed.worst_problems();
             let own = observed

@@ -88,6 +88,7 @@ impl PodSpec {
                 };
                 Some((evidence, image))
             });
+
         let mut ranked: Vec<_> = ranked.collect();
         ranked.sort_by_key(|(evidence, _)| *evidence);
         PodImages {

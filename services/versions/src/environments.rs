@@ -68,6 +68,7 @@ impl EnvironmentPart {
                 bail!("the setting `{setting}` names `{unknown}`, which is not in `environments`");
             }
         }
+
         let mut parts = Vec::<Self>::new();
         for text in &config.environments {
             let name = text
@@ -84,6 +85,7 @@ impl EnvironmentPart {
     fn list_parts(name: Name, text: &str, config: &Config) -> anyhow::Result<Vec<Self>> {
         let namespaces = config.environment_namespaces.get(text);
         let cluster = config.find_cluster(text)?;
+
         let listed = namespaces
             .filter(|list| *list != ALL_NAMESPACES)
             .map(String::as_str)
@@ -91,12 +93,14 @@ impl EnvironmentPart {
         let (own, further): (Vec<_>, Vec<_>) = parse_namespaces(listed)?
             .into_iter()
             .partition(|(_, context)| context.is_none());
+
         let further_parts = further.iter().map(|(namespace, context)| Self {
             name: name.clone(),
             cluster: Some(config.kubeconfig_access(*context)),
             namespaces: vec![(*namespace).to_owned()],
         });
         let mut parts: Vec<_> = further_parts.collect();
+
         // Without any namespace, the part would have all of them.
         if parts.is_empty() || !own.is_empty() {
             let namespaces = own
@@ -128,6 +132,7 @@ fn parse_namespaces(text: &str) -> anyhow::Result<Vec<(&str, Option<&str>)>> {
             None => (name, None),
         })
         .collect();
+
     // The board identifies the workloads of an environment by namespace and name, not by cluster.
     let mut known = BTreeSet::new();
     if let Some((name, _)) = namespaces
@@ -148,6 +153,7 @@ impl Config {
             .environment_credentials
             .get(environment)
             .map(PathBuf::from);
+
         Ok(match self.environment_clusters.get(environment) {
             Some(url) if url.contains("://") => {
                 let url = url

@@ -80,6 +80,7 @@ impl Histories {
             last.into_iter()
                 .filter(|(key, number)| self.find_number(key) != *number),
         );
+
         let reads = changed.into_iter().map(|(key, listed)| async move {
             let known = self.find_number(&key);
             let read = self.store.read_last(&key).await;
@@ -98,6 +99,7 @@ impl Histories {
                 Err(error) => return Err(error),
             }
         }
+
         Ok(self.has_changed.swap(false, Ordering::Relaxed))
     }
 
@@ -132,6 +134,7 @@ impl Histories {
             let (number, before) = self.store.read_last(key).await?;
             let mut history = before.clone();
             let answer = change(&mut history);
+
             // If an earlier attempt was overtaken, it stored this change, but another process stored a newer history
             // right after it. If the newer history contains the change, as usual, the current attempt adds nothing.
             // Then the answer of the earlier attempt is returned.
@@ -142,6 +145,7 @@ impl Histories {
             if history == before {
                 return Ok(answer);
             }
+
             match self.store.create_next(key, number, &history).await? {
                 CreateOutcome::Created => {
                     self.remember(key, known, number + 1, &history);
@@ -151,6 +155,7 @@ impl Histories {
                 CreateOutcome::NumberTaken => {}
             }
         }
+
         Err(Error::Unavailable(format!(
             "the history of `{}` is being changed by others; try again",
             key.service

@@ -176,6 +176,7 @@ impl HistoryStore {
         let is_created = VERSION_CHANGES
             .announce(&*self.0, self.0.create(&path, body.clone()))
             .await?;
+
         // An equal history may be this one, because the store may repeat the request.
         if !is_created
             && self
@@ -186,11 +187,13 @@ impl HistoryStore {
         {
             return Ok(CreateOutcome::NumberTaken);
         }
+
         // If this process paused, others may have stored and already deleted a history with this number.
         if self.find_last(key).await? != Some(number) {
             self.0.delete(&path).await?;
             return Ok(CreateOutcome::Overtaken);
         }
+
         if let Some(old) = number.checked_sub(KEPT_HISTORIES).filter(|old| *old > 0) {
             // The new history is stored, so this must not count as a failure. An old one does no harm.
             let _ = self.0.delete(&key.path(old)).await;

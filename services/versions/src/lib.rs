@@ -252,6 +252,7 @@ impl Versions {
                 .max(COLLECTING_TIME)
                 .min(limit)
         });
+
         let mut changes = self.0.changes.subscribe();
         let changed = async {
             changes
@@ -259,6 +260,7 @@ impl Versions {
                 .await
                 .is_ok()
         };
+
         tokio::select! {
             () = self.0.context.stopping.cancelled() => false,
             () = tokio::time::sleep(left) => true,
@@ -315,6 +317,7 @@ pub async fn run(
     let versions = Versions::new(&context, parts, &config);
     // The board shows the last known state during an outage.
     context.readiness.tolerate("records");
+
     let serving = async {
         let Some(address) = config.listen else {
             return anyhow::Ok(());
@@ -331,10 +334,12 @@ pub async fn run(
         .await;
         Ok(())
     };
+
     let watching = async {
         versions.watch(shutdown.clone()).await;
         Ok(())
     };
+
     // An error of either one ends both.
     tokio::try_join!(serving, watching).map(drop)
 }

@@ -92,6 +92,7 @@ async fn list_owned_namespaces(
         .into_iter()
         .map(|tenant| (tenant.name, tenant.namespaces))
         .collect();
+
     let mut owned = Vec::new();
     for (name, _) in changes {
         let namespaces = match known.remove(name) {
@@ -105,5 +106,6 @@ async fn list_owned_namespaces(
                 .map(|namespace| (namespace, name.clone())),
         );
     }
+
     Ok(owned)
 }

@@ -185,6 +185,7 @@ pub struct ObservedCopy {
 pub fn describe_copy(kind: ControllerKind, object: &WorkloadObject) -> Option<ObservedCopy> {
     let metadata = &object.metadata;
     let name = metadata.labels.as_ref()?.get(COPY_LABEL)?.as_str().into();
+
     let step = metadata
         .annotations
         .as_ref()
@@ -199,6 +200,7 @@ pub fn describe_copy(kind: ControllerKind, object: &WorkloadObject) -> Option<Ob
         step,
         images: describe_workload(kind, object).images,
     };
+
     Some(ObservedCopy {
         original: WorkloadKey {
             name,
@@ -230,6 +232,7 @@ pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> Runni
     let spec = &object.spec;
     let status = object.status.clone().unwrap_or_default();
     let changed = find_template_change(metadata.managed_fields.as_deref().unwrap_or_default());
+
     let PodTemplate {
         metadata: pod_metadata,
         spec: pod_spec,
@@ -238,6 +241,7 @@ pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> Runni
         labels,
         annotations,
     } = pod_metadata.unwrap_or_default();
+
     let labeled_service = find_labeled_service(metadata.labels.as_ref())
         .or_else(|| find_labeled_service(labels.as_ref()));
     let names = [
@@ -251,6 +255,7 @@ pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> Runni
     } = pod_spec
         .unwrap_or_default()
         .list_images(annotations.as_ref(), &names);
+
     let is_observed =
         read_generation(&status.observed_generation) >= metadata.generation.unwrap_or_default();
     let pods = count_pods(kind, spec, &status);
@@ -260,6 +265,7 @@ pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> Runni
         && (pods.updated == 0 || !is_observed);
     // A Rollout with a `workloadRef` has no template.
     let has_images_of_pods = is_held_back || images.is_empty();
+
     RunningWorkload {
         labeled_service,
         own_name: metadata.name.as_deref().and_then(|name| name.parse().ok()),
@@ -306,6 +312,7 @@ fn count_pods(kind: ControllerKind, spec: &WorkloadSpec, status: &WorkloadStatus
     let partition = strategy
         .and_then(|strategy| strategy.rolling_update.as_ref()?.partition)
         .unwrap_or_default();
+
     let desired = match kind {
         ControllerKind::DaemonSet => number(status.desired_number_scheduled),
         // The API server stores 1 if a manifest has no number.
@@ -318,6 +325,7 @@ fn count_pods(kind: ControllerKind, spec: &WorkloadSpec, status: &WorkloadStatus
     } else {
         desired.saturating_sub(partition)
     };
+
     let (total, updated, ready) = match kind {
         ControllerKind::DaemonSet => (
             status.current_number_scheduled,
@@ -336,6 +344,7 @@ fn count_pods(kind: ControllerKind, spec: &WorkloadSpec, status: &WorkloadStatus
             status.ready_replicas,
         ),
     };
+
     PodCounts {
         desired,
         desired_updated,
@@ -357,6 +366,7 @@ fn find_stall(
             .flatten()
             .find(|condition| condition.r#type == kind)
     };
+
     if spec.paused == Some(true) {
         return Some(Stall::Paused);
     }
@@ -371,6 +381,7 @@ fn find_stall(
             Stall::Refused
         });
     }
+
     let late =
         find("Progressing").filter(|one| one.reason.as_deref() == Some("ProgressDeadlineExceeded"));
     let Some(late) = late else {
@@ -421,6 +432,7 @@ pub fn describe_pod(pod: &PodObject) -> Option<ObservedPod> {
     if is_over || metadata.deletion_timestamp.is_some() {
         return None;
     }
+
     let containers = status
         .init_container_statuses
         .iter()
@@ -430,8 +442,10 @@ pub fn describe_pod(pod: &PodObject) -> Option<ObservedPod> {
         .filter_map(find_container_problem)
         .max()
         .or_else(|| find_scheduling_problem(status));
+
     let owner = find_owner(metadata)
         .filter(|owner| problem.is_some() || owner.kind != ControllerKind::Deployment)?;
+
     let labeled_service = find_labeled_service(metadata.labels.as_ref());
     let names: Vec<&str> = labeled_service
         .iter()
@@ -443,6 +457,7 @@ pub fn describe_pod(pod: &PodObject) -> Option<ObservedPod> {
         .creation_timestamp
         .as_ref()
         .map(|time| from_kube_time(time.0));
+
     Some(ObservedPod {
         owner,
         problem,
@@ -463,6 +478,7 @@ fn find_container_problem(container: &ContainerStatus) -> Option<PodFailure> {
             .and_then(|detail| detail.reason.clone())
             .unwrap_or_default()
     };
+
     // A container that crashes again and again runs for a moment in between. A single restart is no problem.
     let is_restarted = state.running.is_some()
         && !container.ready
@@ -473,6 +489,7 @@ fn find_container_problem(container: &ContainerStatus) -> Option<PodFailure> {
     } else {
         reason(state.waiting.as_ref())
     };
+
     let exit_code = last_end.and_then(|end| end.exit_code).unwrap_or_default();
     PodFailure::of_container(&waiting, &reason(last_end), exit_code)
 }
@@ -494,6 +511,7 @@ fn find_owner(metadata: &ObjectMeta) -> Option<WorkloadKey> {
         .labels
         .as_ref()
         .is_some_and(|labels| labels.contains_key(ROLLOUT_POD_LABEL));
+
     let (kind, name) = match owner.kind.as_str() {
         // A ReplicaSet is named after its workload and the hash of the template.
         "ReplicaSet" if is_of_rollout => (ControllerKind::Rollout, owner.name.rsplit_once('-')?.0),
@@ -505,6 +523,7 @@ fn find_owner(metadata: &ObjectMeta) -> Option<WorkloadKey> {
             owner.name.as_str(),
         ),
     };
+
     Some(WorkloadKey {
         namespace: metadata.namespace.as_deref()?.into(),
         name: name.into(),

@@ -121,8 +121,10 @@ impl ObservedEnvironment {
         if key.namespace.starts_with("kube-") {
             return false;
         }
+
         copy_images_of_pods(&self.pods, &key, &mut workload);
         workload.trial = find_trial(&self.copies, &key);
+
         let previous = self.workloads.get(&key);
         if let Some(previous) = previous.filter(|previous| previous.images == workload.images) {
             workload.images_changed = previous.images_changed.or(workload.images_changed);
@@ -132,6 +134,7 @@ impl ObservedEnvironment {
                 workload.template_changed = previous.template_changed;
             }
         }
+
         if !workload.is_observed || !workload.pods.are_complete() {
             let earlier =
                 previous.filter(|previous| previous.template_changed == workload.template_changed);
@@ -139,6 +142,7 @@ impl ObservedEnvironment {
                 .and_then(|previous| previous.incomplete_since)
                 .or(Some(now));
         }
+
         let has_changed = previous != Some(&workload);
         self.workloads.insert(key, workload);
         has_changed
@@ -243,11 +247,13 @@ fn copy_images_of_pods(
     if !workload.has_images_of_pods {
         return;
     }
+
     let own = || pods.values().filter(|pod| pod.owner == *key);
     // The images decide between pods of the same second, so that all replicas choose the same.
     let Some(newest) = own().max_by_key(|&pod| (pod.created, &pod.images.images)) else {
         return;
     };
+
     if workload.images != newest.images.images || workload.images_changed.is_none() {
         workload.images.clone_from(&newest.images.images);
         workload.images_changed = own()
@@ -255,6 +261,7 @@ fn copy_images_of_pods(
             .filter_map(|pod| pod.created)
             .min();
     }
+
     workload.is_main_image_known = newest.images.is_main_known;
     workload.labeled_service = workload
         .labeled_service

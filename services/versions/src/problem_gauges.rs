@@ -27,6 +27,7 @@ impl ProblemGauges {
             set_gauge(cell, 1.0);
         }
         self.shown = found;
+
         let mut clock = BoardClock::new(jiff::Timestamp::now());
         for (name, observed) in versions.0.environments.read().iter() {
             let Some(observed) = observed else { continue };

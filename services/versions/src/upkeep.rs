@@ -121,6 +121,7 @@ impl Versions {
         let unreported = tenants
             .iter()
             .flat_map(|tenant| self.find_unreported(tenant));
+
         let changes = unreported.map(|(key, entries)| async move {
             self.0
                 .histories
@@ -133,6 +134,7 @@ impl Versions {
         });
         let mut changes =
             stream::iter(changes.collect::<Vec<_>>()).buffer_unordered(CONCURRENT_CHANGES);
+
         let mut result = Ok(());
         while let Some(changed) = changes.next().await {
             match changed {

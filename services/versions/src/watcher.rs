@@ -136,6 +136,7 @@ pub fn list_scopes(part: &EnvironmentPart) -> Vec<WatchScope> {
 /// Watches a part of an environment until the future is dropped.
 pub async fn watch_part(versions: &Versions, part: &EnvironmentPart) {
     let Some(cluster) = &part.cluster else { return };
+
     let mut failures = 0;
     let client = loop {
         match cluster.connect().await {
@@ -152,6 +153,7 @@ pub async fn watch_part(versions: &Versions, part: &EnvironmentPart) {
             }
         }
     };
+
     let scopes = list_scopes(part);
     join_all(scopes.iter().map(|scope| {
         Watch {
@@ -232,11 +234,13 @@ impl Watch<'_> {
             Some(namespace) => Api::namespaced_with(client, namespace, resource),
             None => Api::all_with(client, resource),
         };
+
         let create_watch =
             || ObjectWatch::new(self.client.clone(), api.resource_url(), None, WATCH_LIMITS);
         let mut watch = create_watch();
         let mut failures = 0;
         let mut has_warned = false;
+
         loop {
             let next = wait_for_change(&mut watch, &api, &describe).await;
             match next {
@@ -287,6 +291,7 @@ impl Watch<'_> {
         } else {
             retry_pause
         };
+
         // A single failure is normal, for example when an API server restarts.
         let tolerated = if is_refused { 0 } else { 1 };
         let environment = &self.part.name;
@@ -295,6 +300,7 @@ impl Watch<'_> {
             let kind = kind.map_or("Pod", ControllerKind::as_str);
             tracing::warn!(%environment, kind, error = %error.text, "cannot watch a cluster; retrying");
         }
+
         // Without pods, the board only lacks explanations.
         if *failures > tolerated && kind.is_some() {
             let reason = if is_refused {
@@ -304,6 +310,7 @@ impl Watch<'_> {
             };
             self.versions.report_failure(environment, reason, pause);
         }
+
         tokio::time::sleep(pause).await;
     }
 }
@@ -320,6 +327,7 @@ fn apply_workload_change(
                 .iter()
                 .filter_map(|one| one.copy.clone().map(|copy| (one.key.clone(), copy)));
             environment.replace_copies(scope, copies.collect());
+
             let services = listed
                 .into_iter()
                 .filter_map(|one| Some((one.key, one.service?)));
@@ -375,10 +383,12 @@ async fn list_objects<K: Clone + Debug + DeserializeOwned, T>(
 ) -> Result<(Vec<T>, String), WatchFailure> {
     let mut listed = Vec::new();
     let mut parameters = ListParams::default().limit(PAGE_SIZE);
+
     loop {
         let page = api.list(&parameters).await?;
         listed.extend(page.items.into_iter().map(describe));
         parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
+
         if parameters.continue_token.is_none() {
             let version = page
                 .metadata

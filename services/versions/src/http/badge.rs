@@ -71,13 +71,16 @@ pub async fn show_badge(
         .as_deref()
         .map(parse_environment)
         .transpose()?;
+
     versions.await_first_state().await?;
     let row = versions.find_row(&tenant, &service)?;
+
     let environment = asked.or_else(|| versions.find_last_environment(&row));
     let title = environment
         .iter()
         .fold(service.to_string(), |title, name| format!("{title} {name}"));
     let cell = environment.and_then(|name| row.cells.get(&name));
+
     let headers = [
         (header::CONTENT_TYPE, "image/svg+xml"),
         (header::CACHE_CONTROL, "no-cache"),
@@ -103,6 +106,7 @@ impl Versions {
     ) -> Result<TenantName, HttpError> {
         let token = single_header(headers, header::AUTHORIZATION.as_str())?
             .map(|value| value.to_str().unwrap_or("not text"));
+
         match self.0.context.access.authenticate(token).await {
             Ok(caller) => {
                 caller.require_scope(Scope::Read)?;
@@ -134,12 +138,14 @@ fn draw_badge(title: &str, cell: Option<&VersionCell>) -> String {
     let version = cell.map_or("–", |cell| cell.version.as_str());
     let title = shorten(title);
     let value = format!("{}{word}", shorten(version));
+
     let width = |text: &str| text.width() * CHARACTER_WIDTH + PADDING;
     let left = width(&title);
     let right = width(&value);
     let total = left + right;
     let left_middle = left / 2;
     let right_middle = left + right / 2;
+
     let title = escape_xml(&title);
     let value = escape_xml(&value);
     format!(

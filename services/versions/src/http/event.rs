@@ -63,6 +63,7 @@ async fn read_event(request: Request) -> Result<ServiceEvent, HttpError> {
             detail,
         ));
     }
+
     let body = read_body(request).await?;
     if body.len() > MAX_EVENT_BYTES {
         let detail = format!("the body is larger than {MAX_EVENT_BYTES} bytes");
@@ -72,6 +73,7 @@ async fn read_event(request: Request) -> Result<ServiceEvent, HttpError> {
             detail,
         ));
     }
+
     let invalid = |path: String, message: String| {
         let problem = Problem::error("invalid_json", &message).at(path);
         HttpError::bad_request("invalid-json", format!("the event is not valid: {message}"))
@@ -79,6 +81,7 @@ async fn read_event(request: Request) -> Result<ServiceEvent, HttpError> {
     };
     let mut event: Value =
         serde_json::from_slice(&body).map_err(|error| invalid(String::new(), error.to_string()))?;
+
     // In structured mode, the CDEvent is the data of the CloudEvent.
     if event.get("context").is_none()
         && let Some(data) = event.get_mut("data")

@@ -68,6 +68,7 @@ impl BoardQuery {
             .split(',')
             .filter(|name| !name.trim().is_empty());
         let names = names.map(parse_environment);
+
         let search = self.search.as_deref().unwrap_or_default().trim();
         if search.chars().count() > MAX_SEARCH_LENGTH {
             return Err(HttpError::invalid_parameter(
@@ -75,6 +76,7 @@ impl BoardQuery {
                 format!("expected up to {MAX_SEARCH_LENGTH} characters"),
             ));
         }
+
         let environments = names.collect::<Result<_, _>>()?;
         let search = search.to_lowercase();
         Ok(BoardFilter {
@@ -117,6 +119,7 @@ impl BoardFilter {
         if *self == Self::default() {
             return board.clone();
         }
+
         let is_selected =
             |name: &Name| self.environments.is_empty() || self.environments.contains(name);
         let rows = board.services.iter().filter_map(|row| {
@@ -127,6 +130,7 @@ impl BoardFilter {
             };
             self.matches(&row).then_some(row)
         });
+
         let environments = board
             .environments
             .iter()
@@ -166,6 +170,7 @@ fn texts(cell: &VersionCell) -> impl Iterator<Item = Cow<'_, str>> {
         cell.version.as_str().into(),
         person.into(),
     ];
+
     let optional = [&cell.wanted, &cell.commit, &cell.image, &cell.link];
     let known = required.into_iter().chain(
         optional
@@ -173,6 +178,7 @@ fn texts(cell: &VersionCell) -> impl Iterator<Item = Cow<'_, str>> {
             .flatten()
             .map(|text| text.as_str().into()),
     );
+
     // People type a time with a space, programs with a `T`.
     let times = cell
         .at

@@ -56,11 +56,13 @@ pub async fn list_deployments(
     if !(1..=MAX_LIMIT).contains(&limit) {
         return Err(HttpError::invalid_parameter("limit", "expected 1 to 1000"));
     }
+
     let environment = query
         .environment
         .as_deref()
         .map(parse_environment)
         .transpose()?;
+
     let key = ServiceKey {
         tenant: caller.tenant.name.clone(),
         service,
@@ -71,6 +73,7 @@ pub async fn list_deployments(
         versions.await_first_state().await?;
         versions.find_row(&key.tenant, &key.service)?;
     }
+
     deployments.retain(|one| {
         environment
             .as_ref()

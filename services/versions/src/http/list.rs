@@ -57,6 +57,7 @@ pub async fn list_versions(
     let filter = query.filter()?;
     let wait = query.wait()?;
     let wants_csv = query.wants_csv()?;
+
     versions.await_first_state().await?;
     if wants_csv.unwrap_or_else(|| accepts(&headers, "text/csv")) {
         let csv = encode_board(&filter.apply(&versions.board(&tenant).board));
@@ -73,6 +74,7 @@ pub async fn list_versions(
         )
             .into_response());
     }
+
     if accepts(&headers, "text/event-stream") {
         return Ok(stream_board(versions, tenant, filter, &headers));
     }

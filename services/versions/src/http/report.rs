@@ -87,6 +87,7 @@ impl Versions {
         } else {
             self.check_removal_limit(&key, &report.environment)?;
         }
+
         let outcome = self
             .0
             .histories
@@ -94,6 +95,7 @@ impl Versions {
             .await?;
         self.expire_board(tenant);
         metrics::counter!("versions_reports_total", "outcome" => outcome.as_str()).increment(1);
+
         let status = if outcome == ReportEffect::Repeated {
             StatusCode::OK
         } else {
@@ -136,6 +138,7 @@ impl Versions {
         {
             return Ok(());
         }
+
         let summaries = self.0.histories.summaries();
         let Some(services) = summaries.get(&key.tenant) else {
             return Ok(());
@@ -146,6 +149,7 @@ impl Versions {
         if is_known {
             return Ok(());
         }
+
         let removals = services
             .values()
             .map(|known| known.summary.count_needless_removals())
@@ -167,11 +171,13 @@ impl Versions {
                 "the board has {limit} {items}, the maximum; report old ones as removed"
             )))
         };
+
         let board = self.board(&key.tenant).board.clone();
         let VersionBoard {
             environments,
             services,
         } = &*board;
+
         if services.len() >= MAX_SERVICES && services.iter().all(|row| row.name != key.service) {
             return refuse_new(MAX_SERVICES, "services");
         }

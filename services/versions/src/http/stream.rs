@@ -40,6 +40,7 @@ impl<'a> BoardChange<'a> {
                 .ok()
                 .map(|place| &board.services[place])
         }
+
         Self {
             environments: &new.environments,
             services: new
@@ -98,6 +99,7 @@ impl BoardStream {
                 .recheck_token(self.token.as_ref(), Scope::Read)
                 .await
                 .ok()?;
+
             let snapshot = self.versions.board(&self.tenant);
             let board = self.filter.apply(&snapshot.board);
             if self.sent.as_ref() != Some(&board) {
@@ -105,6 +107,7 @@ impl BoardStream {
                 self.sent = Some(board);
                 return Some(event);
             }
+
             if !self
                 .versions
                 .wait_for_change(&snapshot, TOKEN_CHECK_INTERVAL)

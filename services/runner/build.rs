@@ -23,6 +23,7 @@ fn main() -> io::Result<()> {
     if !variable("TARGET").ends_with("-linux-gnu") {
         return Ok(());
     }
+
     let found = Command::new("cc")
         .arg("-print-file-name=libc.a")
         .output()?
@@ -33,13 +34,16 @@ fn main() -> io::Result<()> {
         );
         return Ok(());
     }
+
     let folder = Path::new(&variable("OUT_DIR")).join("static");
     fs::create_dir_all(&folder)?;
     STAND_INS
         .iter()
         .try_for_each(|(name, script)| fs::write(folder.join(name), script))?;
+
     println!("cargo::rustc-link-arg-bins=-L{}", folder.display());
     println!("cargo::rustc-link-arg-bins=-static-pie");
+
     println!("cargo::rerun-if-changed=name_lookup.c");
     // As an object, because the linker would drop a library that nothing refers to.
     for object in cc::Build::new()

@@ -53,9 +53,11 @@ pub async fn run(task: Task) -> Result<ExitCode> {
         () = terminated => Ok(None),
     };
     lease.release().await;
+
     let Some(status) = ended? else {
         return Ok(ExitCode::FAILURE);
     };
+
     println!("{}; {}", status.describe_counts(), status.describe_usage());
     status
         .failures
@@ -74,6 +76,7 @@ async fn lead_alone(task: &Task, broker: &impl Broker, lease: &Lease) -> Result<
         let Some(end) = lease.acquire().await? else {
             bail!("a later coordinator has taken over")
         };
+
         let lead = async {
             match task.store.read_status().await? {
                 Some(status) if status.start > task.spec.start => Ok(status),
@@ -83,6 +86,7 @@ async fn lead_alone(task: &Task, broker: &impl Broker, lease: &Lease) -> Result<
                 earlier => Coordinator::new(task, broker, earlier).lead().await,
             }
         };
+
         // On another thread, because planning keeps this one busy.
         let mut keeper = tokio::task::JoinSet::new();
         keeper.spawn(lease.clone().keep(end));
@@ -119,6 +123,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         tracker.status.earlier = earlier.as_ref().and_then(RunStatus::to_earlier);
         let own = earlier.filter(|earlier| earlier.start == task.spec.start);
         tracker.status.workers = own.map(|own| own.workers).unwrap_or_default();
+
         let now = Instant::now();
         Self {
             task,
@@ -167,11 +172,13 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         let mut backlog = Backlog::read(self.task, state, &mut self.tracker).await?;
         self.tracker.status.phase = Phase::Running;
         self.dispatcher.begin();
+
         loop {
             backlog
                 .file_records(self.collect_records().await?, &mut self.tracker)
                 .await?;
             self.check_limits();
+
             let is_over = self.has_ended()
                 || (self.tracker.status.count_unfinished() == 0
                     && self.are_answers_final().await?);
@@ -186,11 +193,13 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                 }
                 self.save_status().await?;
             }
+
             if is_over {
                 return Ok(());
             } else if self.has_ended() {
                 continue;
             }
+
             let held: HashSet<Step> = self.router.returns.list_held().collect();
             let published = backlog
                 .list_handed_out()
@@ -203,6 +212,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                 backlog.hand_out_again();
                 self.router.returns.forget_held();
             }
+
             let mut groups: Vec<_> = self
                 .release_returns()
                 .await?
@@ -222,6 +232,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                 };
                 groups = next;
             }
+
             self.dispatcher.ask_for_workers().await;
             self.pause().await;
         }
@@ -265,6 +276,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
     fn check_limits(&mut self) {
         let spec = &self.task.spec;
         let status = &mut self.tracker.status;
+
         if status.stored_bytes > spec.max_bytes {
             let limit = format_bytes(spec.max_bytes);
             let advice =
@@ -311,6 +323,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         let mut tracker = self.tracker.clone();
         self.tracker =
             spawn_blocking(move || tracker.end_pieces(&data, has_join).map(|()| tracker)).await??;
+
         if !self.has_ended() && state.joined.is_none() {
             self.read_reports.clear();
             let stamp = self.tracker.stamp_join(state.join_stamp);
@@ -325,12 +338,14 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         {
             self.tracker.add_join(record);
         }
+
         if self.is_discredited {
             state.history.discredit(state.start);
         }
         if self.tracker.status.phase == Phase::Done {
             state.history.complete(state.edition, state.start);
         }
+
         self.task.store.write_state(&state).await?;
         Ok(state)
     }
@@ -347,6 +362,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             if found.is_some() || self.has_ended() {
                 return Ok(found.map(|(_, record)| record));
             }
+
             let is_held = self.router.returns.list_held().any(|held| held == step);
             let published = (!is_held).then_some(step).into_iter();
             let is_refill = self
@@ -356,6 +372,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             if is_refill {
                 self.router.returns.forget_held();
             }
+
             if is_refill || self.release_returns().await?.contains(&vec![step]) {
                 self.dispatcher
                     .publish(
@@ -364,6 +381,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                     )
                     .await;
             }
+
             self.dispatcher.ask_for_workers().await;
             if self.saved.elapsed() > SAVE_INTERVAL {
                 self.save_status().await?;
@@ -391,10 +409,12 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                     .for_each(|reason| self.tracker.status.end(Phase::Failed, reason));
             }
         }
+
         for (step, record) in &records {
             self.dispatcher.note_end(*step);
             self.router.note_record(*step, record);
         }
+
         self.router.read_deaths().await?;
         Ok(records)
     }
@@ -411,6 +431,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         };
         let ((workers, running), is_stopped) =
             tokio::try_join!(self.dispatcher.read_workers(), is_stopped)?;
+
         // When all pieces have ended, only `--join` is left to stop.
         if is_stopped
             && (self.tracker.status.phase != Phase::Running
@@ -418,6 +439,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         {
             self.tracker.stop();
         }
+
         self.tracker.set_running(running);
         let status = self.tracker.update(workers);
         if self.logged.elapsed() > LOG_INTERVAL {
@@ -429,6 +451,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             );
             self.logged = Instant::now();
         }
+
         if !status.phase.has_ended() {
             self.task.store.write_status(status).await?;
         }

@@ -238,6 +238,7 @@ impl Queue {
             durable: true,
             ..QueueDeclareOptions::default()
         };
+
         Ok(
             limit_time(self.channel.queue_declare(name.into(), options, arguments))
                 .await?
@@ -273,6 +274,7 @@ impl Queue {
         let queue = IDLE_QUEUE.into();
         let exchange = IDLE_EXCHANGE.into();
         let arguments = FieldTable::default();
+
         if is_idle {
             limit_time(self.channel.queue_bind(
                 queue,

@@ -39,6 +39,7 @@ impl Task {
         tls::install_tls();
         let spec: RunSpec = serde_json::from_str(&read_variable(SPEC_VARIABLE)?)
             .context("this runner does not know the computation's fields")?;
+
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(read_variable("STORAGE_BUCKET")?)
             .with_region(read_variable("AWS_REGION")?)
@@ -47,6 +48,7 @@ impl Task {
         if let Ok(endpoint) = env::var("AWS_ENDPOINT_URL") {
             builder = builder.with_endpoint(endpoint);
         }
+
         let bucket = StoreFolder::open_s3(builder, ClientOptions::new(), "", STORAGE_RETRY_TIME)?;
         let folder =
             |name| read_variable(name).map(|prefix| bucket.join(prefix.trim_end_matches('/')));
@@ -57,17 +59,20 @@ impl Task {
             .map(|_| folder("STORAGE_FROM"))
             .transpose()?;
         let earlier = earlier.map(|folder| RunStore::open(folder.without_listing()));
+
         let amqp_certificates = Certificates {
             authorities: env::var("RABBITMQ_TLS_CA").ok(),
             certificate: env::var("RABBITMQ_TLS_CERT").ok(),
             key: env::var("RABBITMQ_TLS_KEY").ok(),
         };
+
         let pod = read_variable("HOSTNAME")?;
         let amqp_url = read_variable("AMQP_URL")?;
         let size = env::var(SIZE_VARIABLE)
             .ok()
             .and_then(|size| size.parse().ok())
             .unwrap_or_default();
+
         Ok(Self {
             spec,
             pod,

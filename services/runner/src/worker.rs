@@ -63,12 +63,14 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     // Otherwise a command could read the credentials in /proc, because it runs as the same user.
     #[cfg(target_os = "linux")]
     rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?;
+
     let terminated = listen_for_termination()?;
     let (stop, stopped) = watch::channel(false);
     tokio::spawn(async move {
         terminated.await;
         stop.send_replace(true)
     });
+
     let mut signal = stopped.clone();
     let prepare = async {
         let marks = Marks::open(
@@ -84,6 +86,7 @@ pub async fn run(task: Task) -> Result<ExitCode> {
         prepared = prepare => prepared?,
         _ = signal.changed() => return Ok(ExitCode::SUCCESS),
     };
+
     let (outbox, held) = Outbox::new(&task);
     tokio::spawn(enforce_memory(Arc::clone(&workspace)));
     let mut signs = SignSender::new(&task, held, &workspace);
@@ -97,10 +100,12 @@ pub async fn run(task: Task) -> Result<ExitCode> {
         is_idle: false,
         has_unchecked_answers: false,
     };
+
     tokio::select! {
         worked = Box::pin(worker.work()) => worked?,
         never = Box::pin(signs.send_regularly()) => match never {},
     }
+
     signs.finish().await?;
     worker.call_workspace(Workspace::close).await??;
     // After an exit code of 0, the status of an evicted pod would not name the eviction.
@@ -214,6 +219,7 @@ impl Worker<'_> {
                 Ok(None) => self.store_results().await?,
                 Err(error) => return Ok(Err(error)),
             }
+
             let is_due = self.outbox.is_due(
                 subscription
                     .as_ref()
@@ -228,6 +234,7 @@ impl Worker<'_> {
                 self.store_results().await?;
             }
         }
+
         self.store_results().await.map(Ok)
     }
 
@@ -291,6 +298,7 @@ impl Worker<'_> {
         {
             old.end(queue).await?;
         }
+
         let subscription = match subscription {
             Some(subscription) => subscription,
             None => {
@@ -300,12 +308,14 @@ impl Worker<'_> {
                 subscription.insert(Subscription { consumer, prefetch })
             }
         };
+
         let delivery = tokio::select! {
             delivery = subscription.consumer.next() => delivery.context("the consumer was cancelled")??,
             () = sleep(IDLE_TIME), if !self.outbox.is_empty() => return Ok(None),
             () = sleep(RELEASE_TIME), if !self.is_idle => return self.set_idle(queue, true).await.map(|()| None),
             _ = self.stopped.changed() => return Ok(None),
         };
+
         if self.is_idle {
             self.set_idle(queue, false).await?;
         }
@@ -349,17 +359,20 @@ impl Worker<'_> {
                 return Ok(());
             }
         };
+
         // It may have killed its last worker, which is not known yet.
         if delivery.redelivered {
             self.outbox.give_back(message.list_steps().collect());
             self.outbox.acknowledge_later(delivery.acker);
             return Ok(());
         }
+
         self.outbox.hold(message.list_steps());
         if self.task.spec.run.options.persistent && !self.has_unchecked_answers {
             self.task.store.mark_unchecked(&self.task.pod).await?;
             self.has_unchecked_answers = true;
         }
+
         if self.run_message(message, queue, subscription).await? {
             let time = began.elapsed();
             self.message_time = Some(
@@ -389,12 +402,14 @@ impl Worker<'_> {
                     .map(|listed| vec![listed])
                     .collect()
             };
+
         while let Some(pieces) = pending.pop() {
             let step = pieces
                 .first()
                 .map_or(step, |listed| Step::Piece(listed.index));
             let count = pieces.len();
             let mut open = Arc::new(pieces);
+
             loop {
                 self.marks.set(step, count)?;
                 match self
@@ -425,6 +440,7 @@ impl Worker<'_> {
                             .await?
                     }
                 }
+
                 if !(pending.is_empty() && open.is_empty()) && self.outbox.is_due(u16::MAX) {
                     self.store_results().await?;
                 }
@@ -433,6 +449,7 @@ impl Worker<'_> {
                 }
             }
         }
+
         Ok(true)
     }
 
@@ -455,12 +472,14 @@ impl Worker<'_> {
             self.outbox.give_back(vec![step]);
             return Ok(());
         }
+
         let Task { spec, size, .. } = self.task;
         let worker_memory = if *size > 0 {
             spec.find_memory(*size)
         } else {
             None
         };
+
         let identified = records.into_iter().enumerate().map(|(at, record)| {
             let record = Record {
                 start: spec.start,
@@ -484,6 +503,7 @@ impl Worker<'_> {
                 ),
             }
         });
+
         self.outbox.add(identified.collect(), &self.workspace).await
     }
 
@@ -512,6 +532,7 @@ impl Worker<'_> {
         let mut is_long = false;
         let mut revoked = Ok(());
         let mut stop_at = None;
+
         let ran = loop {
             tokio::select! {
                 ran = &mut running => break ran?,
@@ -531,16 +552,19 @@ impl Worker<'_> {
                 }
             }
         };
+
         // The piece has ended in time, and no further one may begin.
         let has_finished = stop_at.is_some() && !choose_finish_time().is_zero();
         if stop_at.is_some() {
             self.workspace.executor.stop();
         }
+
         let ran = revoked.and(self.revoke_last_result()).and(ran);
         // After SIGTERM, the mark counts if the pod was evicted, or if the piece has sent the signal.
         if has_finished || !self.is_stopped() {
             self.marks.clear()?;
         }
+
         match ran {
             Ok(outcome) => Ok(outcome),
             Err(error) => self.give_up(error).await.map(|()| Outcome::Stopped),

@@ -57,6 +57,7 @@ impl<'t> Backlog<'t> {
     pub async fn read(task: &'t Task, state: &RunState, tracker: &mut Tracker) -> Result<Self> {
         tracker.set_total(state.total);
         tracker.status.stored_bytes += state.spare_bytes;
+
         let mut waiting = VecDeque::new();
         for number in 0..state.count_chunks() {
             let pieces = task.store.read_chunk(state.start, number).await?;
@@ -73,6 +74,7 @@ impl<'t> Backlog<'t> {
                     .then_some(number),
             );
         }
+
         let run = task.spec.run.describe(None);
         let mut batcher = Batcher::new(&run, &run.check_commands(&state.kind)?);
         if run.work.is_resident() {
@@ -86,6 +88,7 @@ impl<'t> Backlog<'t> {
                     .min(MAX_BATCH_PIECES),
             });
         }
+
         Ok(Self {
             task,
             total: state.total,
@@ -137,6 +140,7 @@ impl<'t> Backlog<'t> {
                 Some(_) => {}
                 None => counts = true,
             }
+
             if counts {
                 self.file_record(
                     index,
@@ -149,6 +153,7 @@ impl<'t> Backlog<'t> {
                 .await?;
             }
         }
+
         Ok(())
     }
 
@@ -178,6 +183,7 @@ impl<'t> Backlog<'t> {
         if index >= self.total {
             return Ok(());
         }
+
         let chunk = self.load_chunk(index / CHUNK_PIECES).await?;
         if let Some(piece) = chunk
             .pieces
@@ -191,6 +197,7 @@ impl<'t> Backlog<'t> {
             piece.record = Some(record);
             chunk.is_changed = true;
         }
+
         Ok(())
     }
 
@@ -235,6 +242,7 @@ impl<'t> Backlog<'t> {
             })
             .map(|piece| piece.listed.clone())
             .collect();
+
         pieces
             .chunk_by(|a, b| a.index + 1 == b.index)
             .map(<[ListedPiece]>::to_vec)
@@ -253,9 +261,11 @@ impl<'t> Backlog<'t> {
         let Some(number) = self.waiting.pop_front() else {
             return Ok(None);
         };
+
         let chunk = self.load_chunk(number).await?;
         chunk.is_handed_out = true;
         let pieces: Vec<ListedPiece> = chunk.list_unfinished().cloned().collect();
+
         let mut groups: Vec<_> = pieces
             .into_iter()
             .filter_map(|listed| self.batcher.push(listed))

@@ -114,6 +114,7 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
                 queue
             }
         };
+
         if !self.is_unknown && self.quiet_since.elapsed() > QUIET_TIME {
             self.note_progress();
             let mut empty = HashSet::new();
@@ -123,6 +124,7 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
                 };
                 empty.extend((waiting == 0).then_some(size));
             }
+
             let suspects = std::mem::take(&mut self.missing);
             if !empty.is_empty() {
                 let held = self.read_held_steps(WORKER_TIMEOUT).await?;
@@ -140,6 +142,7 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
                 self.is_unknown = !self.missing.is_disjoint(&suspects);
             }
         }
+
         let is_refill = self.is_unknown;
         if is_refill {
             for size in 0..sizes {
@@ -153,6 +156,7 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
             self.sizes.clear();
             self.note_progress();
         }
+
         self.queue = Some(queue);
         Ok(is_refill)
     }
@@ -218,11 +222,13 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
         self.sizes
             .values()
             .for_each(|size| counts[usize::from(*size)] += 1);
+
         let mut left = self.task.spec.run.options.workers.map_or(1, Workers::max);
         for count in &mut counts {
             *count = left.max(1).min(*count);
             left = left.saturating_sub(*count);
         }
+
         let Some(queue) = &self.queue else { return };
         for (size, count) in (0..).zip(&counts) {
             if self.demand.get(usize::from(size)) != Some(count)
@@ -232,6 +238,7 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
                 return;
             }
         }
+
         self.demand = counts;
     }
 

@@ -53,6 +53,7 @@ impl<B: Broker> Coordinator<'_, B> {
         let store = &self.task.store;
         let upload = self.task.read_upload().await?;
         let run = self.task.describe(&upload);
+
         if let Some(address) = spec
             .run
             .options
@@ -63,12 +64,14 @@ impl<B: Broker> Coordinator<'_, B> {
             let bucket = self.task.open_bucket(&address)?;
             tokio::task::spawn_blocking(move || bucket.check_saving()).await??;
         }
+
         if spec.run.find_digest().is_none() && self.run_command(Step::Image).await?.is_none() {
             return Ok(None);
         }
         if !self.choose_packages(&upload).await? {
             return Ok(None);
         }
+
         let Some(mut list) = self.list_pieces(&run, &upload).await? else {
             return Ok(None);
         };
@@ -79,12 +82,14 @@ impl<B: Broker> Coordinator<'_, B> {
             )
             .into());
         }
+
         let commands = run.check_commands(&list.kind)?;
         let files = UploadedFiles::new(&upload, PiecePathFinder::new(&run, &commands, &list.kind));
         let digest = self.task.read_digest().await?;
         let basis = files.sign(&run, &commands, &list.kind, &spec.run, &digest);
         let journal = JournalIndex::read(store.copy_records(earlier.as_ref()).await?)?;
         let history = earlier.map(|earlier| earlier.history).unwrap_or_default();
+
         let mut planner = Planner::new(
             history,
             &journal.list_editions(),
@@ -100,6 +105,7 @@ impl<B: Broker> Coordinator<'_, B> {
             list.kind.clone(),
             list.count(),
         );
+
         let mut reused = Tracker::new(&run.name, String::new(), spec.start);
         reused.set_total(state.total);
         let mut used = UsedRecords::default();
@@ -110,6 +116,7 @@ impl<B: Broker> Coordinator<'_, B> {
             let earlier = journal.find_all(listed.id)?;
             let mut decisions = planner.add_piece(listed, earlier, &files)?;
             decisions.extend(if is_last { planner.end_list() } else { vec![] });
+
             for (listed, decision) in decisions {
                 let index = listed.index;
                 let record = decision.record().cloned();
@@ -130,6 +137,7 @@ impl<B: Broker> Coordinator<'_, B> {
                 }
             }
         }
+
         state.notes = [list.notes, planner.finish(commands.uses_index()).1].concat();
         if reused.status.done > 0 && !spec.run.options.mount.is_empty() {
             state.notes.push(
@@ -137,6 +145,7 @@ impl<B: Broker> Coordinator<'_, B> {
                     .to_owned(),
             );
         }
+
         state.join_stamp = files.sign_join(&run);
         if run.options.join.is_some() && reused.status.count_unfinished() == 0 {
             let joined = find_joined(
@@ -152,6 +161,7 @@ impl<B: Broker> Coordinator<'_, B> {
             });
             used.add(state.joined.as_ref());
         }
+
         self.store_plan(state, &journal, used).await.map(Some)
     }
 
@@ -172,12 +182,14 @@ impl<B: Broker> Coordinator<'_, B> {
         });
         let spares = spares
             .inspect(|record| bundles.extend(record.iter().map(|record| record.stdout.bundle)));
+
         self.task.store.write_spares(&mut state, spares).await?;
         self.task.store.write_state(&state).await?;
         self.task
             .store
             .remove_outdated(state.start, &bundles)
             .await?;
+
         self.read_reports.clear();
         Ok(state)
     }
@@ -191,6 +203,7 @@ impl<B: Broker> Coordinator<'_, B> {
         if self.task.store.read_pins(key).await?.is_some() {
             return Ok(true);
         }
+
         let Some(record) = self.run_command(Step::Packages).await? else {
             return Ok(false);
         };
@@ -198,6 +211,7 @@ impl<B: Broker> Coordinator<'_, B> {
             self.tracker.fail_command(Step::Packages, &record);
             return Ok(false);
         }
+
         let data = self.task.store.open_data(None);
         let pins = spawn_blocking(move || {
             let mut pins = vec![];
@@ -251,6 +265,7 @@ impl<B: Broker> Coordinator<'_, B> {
                 list
             }
         };
+
         Ok(Some(run.grid.list(Some(list), MAX_CLUSTER_PIECES)?))
     }
 
@@ -293,6 +308,7 @@ impl<B: Broker> Coordinator<'_, B> {
             self.tracker.fail_command(Step::Split, &record);
             return Ok(None);
         }
+
         let data = self.task.store.open_data(None);
         let list = move || {
             let printed = BufReader::new(open_whole(&data, record.stdout)?);
@@ -349,6 +365,7 @@ fn check_values(chunk: &[PieceState]) -> pieces::Result<()> {
     let names = inputs
         .flat_map(PieceInput::list_records)
         .map(count_name_bytes);
+
     if names.sum::<usize>() + bytes > MAX_CHUNK_VALUE_BYTES && bytes <= MAX_CHUNK_VALUE_BYTES {
         let message = format!(
             "--from: {CHUNK_PIECES} pieces of the earlier run have too many files for a cluster"
@@ -358,6 +375,7 @@ fn check_values(chunk: &[PieceState]) -> pieces::Result<()> {
             "pack the files of a piece into an archive",
         ));
     }
+
     if bytes > MAX_CHUNK_VALUE_BYTES {
         let message = format!(
             "the values of {CHUNK_PIECES} pieces exceed {}",

@@ -94,6 +94,7 @@ impl<'t> Router<'t> {
             let must_be_split = is_shared
                 && !is_batch
                 && message.list_steps().any(|step| self.deaths.count(step) > 0);
+
             match self.deaths.judge(spec, message.step, is_batch) {
                 Verdict::Run(size) if !must_be_split => routed.push((size, message)),
                 Verdict::Fail(ending, attempts) if !is_shared => {
@@ -120,6 +121,7 @@ impl<'t> Router<'t> {
                 ),
             }
         }
+
         routed
     }
 }

@@ -17,6 +17,7 @@ impl<B: Broker> Coordinator<'_, B> {
         if status.file_count == 0 || status.phase == Phase::Interrupted {
             return Ok(());
         }
+
         let address = run
             .options
             .save
@@ -25,6 +26,7 @@ impl<B: Broker> Coordinator<'_, B> {
         let Some(address) = address else {
             return Ok(());
         };
+
         let bucket = self.task.open_bucket(&address);
         let data = self.task.store.open_data(Some(state));
         let saver =
@@ -32,6 +34,7 @@ impl<B: Broker> Coordinator<'_, B> {
         let saving = spawn_blocking(move || {
             saver.and_then(|mut saver| save_files(&data, &mut saver).and_then(|()| saver.finish()))
         });
+
         let await_stop = async {
             while !self
                 .task
@@ -51,6 +54,7 @@ impl<B: Broker> Coordinator<'_, B> {
                 return Ok(());
             }
         };
+
         let fault = match saved {
             Ok(report) => {
                 status.notes.push(format!(
@@ -67,6 +71,7 @@ impl<B: Broker> Coordinator<'_, B> {
             // The next coordinator tries again.
             Err(error) => return Err(error.into()),
         };
+
         status.phase = Phase::Failed;
         status.error = Some(
             status

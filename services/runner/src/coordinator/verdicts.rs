@@ -83,6 +83,7 @@ impl Deaths {
                 .count()
         };
         let fail = |ending| Verdict::Fail(ending, deaths().count() as u32);
+
         if count(&[DeathCause::Disk]) >= MAX_DISK_DEATHS {
             let limit = spec
                 .run
@@ -99,6 +100,7 @@ impl Deaths {
             );
             return fail(Ending::Other(reason));
         }
+
         let needed = deaths()
             .filter(|death| asks_for_memory(spec, death))
             .map(|death| death.mark.size.saturating_add(1));
@@ -109,6 +111,7 @@ impl Deaths {
         let causes: Vec<DeathCause> = causes
             .filter(|cause| *cause <= DeathCause::NodeMemory)
             .collect();
+
         let limit = if spec.run.options.memory.is_some() && causes.contains(&DeathCause::Memory) {
             spec.find_memory(size)
         } else {

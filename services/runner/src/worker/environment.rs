@@ -44,11 +44,13 @@ pub fn list_variables(
         .map(|(name, _)| name)
         .filter(|name| name.to_string_lossy().starts_with(SECRET_PREFIX));
     let mut variables: Vec<_> = private.chain(secrets).map(|name| (name, None)).collect();
+
     variables.extend(restore_certificates());
     variables.extend(
         [("HOME", home), ("PWD", working_folder)]
             .map(|(name, path)| (name.into(), Some(path.into()))),
     );
+
     // The image may have no entry for the user, without which Python's `getpass.getuser` fails.
     let user = if run.options.user == Some(0) {
         "root"
@@ -59,6 +61,7 @@ pub fn list_variables(
         .into_iter()
         .filter(|name| env::var_os(name).is_none_or(|value| value.is_empty()));
     variables.extend(unset.map(|name| (name.into(), Some(user.into()))));
+
     let set = run.options.collect_variables();
     variables.extend(share_threads(run.count_cores(), |name| {
         set.contains_key(name)
@@ -66,6 +69,7 @@ pub fn list_variables(
     let given = set.keys().chain(&run.options.secret);
     variables
         .extend(given.map(|name| (name.into(), task.read_user_variable(name).map(Into::into))));
+
     let read = |name: &str| {
         task.read_user_variable(name)
             .map(Into::into)
@@ -81,6 +85,7 @@ pub fn list_variables(
             ("LD_LIBRARY_PATH".into(), libraries),
         ]);
     }
+
     if task.spec.has_packages {
         variables.extend(describe_python().list_variables(path));
     }

@@ -45,6 +45,7 @@ impl StraySearch {
         if self.has_found || self.rests_until.is_some_and(|until| began < until) {
             return vec![];
         }
+
         // Hidden files are caches and settings rather than results.
         let entries = WalkDir::new(".")
             .sort_by_file_name()
@@ -55,6 +56,7 @@ impl StraySearch {
                     || !(name.as_encoded_bytes().starts_with(b".") || name == "__pycache__")
             })
             .flatten();
+
         let files = entries
             .filter(|entry| entry.file_type().is_file())
             .map(|entry| remove_dots(entry.path()));
@@ -63,6 +65,7 @@ impl StraySearch {
             .take(MAX_STRAY_FILES)
             .map(|path| path.as_path().into())
             .collect();
+
         self.has_found = !strays.is_empty();
         // A small folder is searched after every piece.
         self.rests_until = Some(
@@ -85,6 +88,7 @@ pub fn list_sought_files(trace: &PieceTrace, working_folder: &Path) -> Vec<RawTe
         .iter()
         .chain([&trace.own])
         .flat_map(|trace| &trace.files);
+
     let missing =
         uses.filter(|used| used.found.is_none() && !used.has_any(&writes) && !used.path.exists());
     missing

@@ -36,6 +36,7 @@ impl Marks {
                 })
                 .await?;
         }
+
         let files = [File::create(path)?]
             .into_iter()
             .chain(File::options().write(true).open(termination_log))

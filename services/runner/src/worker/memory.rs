@@ -123,6 +123,7 @@ impl MemoryWatch {
                 "out of memory: it exceeded the free memory of its node; raise --memory".to_owned()
             }
         };
+
         let known_kills = cgroup.as_ref().map_or(0, Cgroup::count_kills).into();
         Self {
             cgroup,
@@ -186,9 +187,11 @@ mod tests {
                 format!("anon {}\nfile 99000000\nshmem 1048576\n", mebibytes << 20),
             )
         };
+
         write("memory.max", format!("{}\n", 128 << 20));
         write("memory.events", "low 0\noom 3\noom_kill 0\n".to_owned());
         fill(100);
+
         let watch = MemoryWatch::open(root.path(), Some("128Mi"));
         let executor = Executor::new(vec![]);
         assert!(
@@ -197,6 +200,7 @@ mod tests {
                 .is_some_and(|pause| pause < Duration::from_millis(10))
         );
         assert_eq!(watch.take_excess(), None);
+
         fill(119);
         watch.enforce(&executor);
         assert_eq!(

@@ -107,10 +107,12 @@ impl<'t> Outbox<'t> {
         let Some((step, first)) = records.next() else {
             return Ok(());
         };
+
         let first = self.add_outputs(step, first, workspace).await?;
         if self.records.is_empty() {
             self.oldest = Instant::now();
         }
+
         // The outputs may exceed a limit.
         let batch = if first.is_success() {
             first.batch
@@ -123,6 +125,7 @@ impl<'t> Outbox<'t> {
         };
         let ending = first.ending.clone();
         self.records.push((step, Record { batch, ..first }));
+
         for (step, record) in records {
             let record = Record {
                 stdout,
@@ -145,6 +148,7 @@ impl<'t> Outbox<'t> {
             record = refuse_names(record);
         }
         self.name_bytes += count_name_bytes(&record);
+
         let mut bytes = record.count_bytes();
         let limit = self.task.spec.max_bytes;
         if bytes > limit {
@@ -163,9 +167,11 @@ impl<'t> Outbox<'t> {
             };
             bytes = 0;
         }
+
         if !record.is_success() {
             eprintln!("{step} has failed: {}", record.ending);
         }
+
         if bytes > MAX_SHARED_BYTES {
             let offset = record.stdout.offset;
             record.stdout = Extent {
@@ -193,6 +199,7 @@ impl<'t> Outbox<'t> {
                 ..record.stdout
             };
         }
+
         Ok(record)
     }
 
@@ -201,6 +208,7 @@ impl<'t> Outbox<'t> {
         if self.is_empty() {
             return Ok(());
         }
+
         let number = std::mem::replace(&mut self.number, RunStore::choose_bundle_number());
         if !self.bundle.is_empty() {
             self.task
@@ -208,6 +216,7 @@ impl<'t> Outbox<'t> {
                 .write_bundle(number, Bytes::from(std::mem::take(&mut self.bundle)))
                 .await?;
         }
+
         self.name_bytes = 0;
         let report = Report {
             start: self.task.spec.start,
@@ -216,9 +225,11 @@ impl<'t> Outbox<'t> {
             ..Report::default()
         };
         self.task.store.write_report(&report).await?;
+
         let stored: HashSet<Step> = report.records.iter().map(|(step, _)| *step).collect();
         self.held
             .send_modify(|held| held.retain(|step| !stored.contains(step)));
+
         let ackers = std::mem::take(&mut self.ackers);
         let acks = ackers
             .iter()

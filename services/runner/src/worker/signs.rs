@@ -65,6 +65,7 @@ impl SignSender {
         let Task {
             store, spec, pod, ..
         } = &self.task;
+
         let running = self
             .workspace
             .live
@@ -81,6 +82,7 @@ impl SignSender {
                     .as_ref()
                     .is_some_and(|tail| tail.pieces != stored.pieces)
         });
+
         let is_due = self
             .sent
             .is_none_or(|sent| sent.elapsed() + UPDATE_INTERVAL / 2 > HEARTBEAT_INTERVAL);
@@ -95,9 +97,11 @@ impl SignSender {
             store.write_heartbeat(pod, &heartbeat).await?;
             self.sent = Some(Instant::now());
         }
+
         if is_due {
             self.workspace.executor.reap_orphans();
         }
+
         if let Some(ended) = ended {
             store.delete_tail(spec.start, &ended).await?;
         }

@@ -98,6 +98,7 @@ impl Workspace {
     pub async fn create(task: &Task) -> Result<Self> {
         let upload = task.read_upload().await?;
         let run = task.describe(&upload);
+
         // Deep enough that paths which begin with `..` stay in the volume.
         let depth = upload
             .files
@@ -106,6 +107,7 @@ impl Workspace {
             .max()
             .unwrap_or_default();
         let working_folder = (0..depth).fold(locate("work"), |path, _| path.join("work"));
+
         ["work", "home", "scratch"]
             .into_iter()
             .for_each(|name| remove_folder(&locate(name)));
@@ -113,6 +115,7 @@ impl Workspace {
             fs::create_dir_all(folder).on_path("create", folder)?;
         }
         std::env::set_current_dir(&working_folder)?;
+
         // On the user's computer, the folder of `--collect 'results/*'` may exist.
         for text in run
             .options
@@ -129,6 +132,7 @@ impl Workspace {
                 fs::create_dir_all(folder).on_path("create", folder.as_ref())
             })?;
         }
+
         let bundle = BundleWriter::create(&locate("outputs"), 0)?;
         clear_shared_memory();
         let executor = Executor::new(list_variables(task, locate("home"), working_folder.clone()))
@@ -142,6 +146,7 @@ impl Workspace {
             has_packages: false,
             strays: StraySearch::default(),
         });
+
         let chunks = upload.select(FileRole::Chunks).next();
         let inputs: Option<Box<dyn Bundles + Send>> = match (chunks, &task.earlier) {
             (Some(file), _) => Some(Box::new(task.uploads.open_file(file))),
@@ -154,6 +159,7 @@ impl Workspace {
         } else {
             None
         };
+
         let limit = task
             .spec
             .run
@@ -161,6 +167,7 @@ impl Workspace {
             .memory
             .as_ref()
             .and(task.spec.find_memory(task.size));
+
         Ok(Self {
             executor,
             memory: MemoryWatch::open(Path::new("/sys/fs/cgroup"), limit),
@@ -231,6 +238,7 @@ impl Workspace {
     pub fn run(&self, step: Step, pieces: &[ListedPiece]) -> Result<Outcome> {
         let state = &mut *lock(&self.state);
         state.bundle.truncate(0)?;
+
         let to_outcome = |record: Option<Record>| {
             record.map_or(Outcome::Stopped, |record| {
                 Outcome::Ended(vec![self.blame_memory(record)])
@@ -244,6 +252,7 @@ impl Workspace {
             Step::Piece(_) => self.run_pieces(pieces, state),
             Step::Join => self.run_join(state).map(to_outcome),
         };
+
         let error = match ran {
             Ok(outcome) => return Ok(outcome),
             Err(error) => error,
@@ -251,6 +260,7 @@ impl Workspace {
         let Some(pieces::Error::Io { cause, .. }) = error.downcast_ref() else {
             return Err(error);
         };
+
         match (cause.raw_os_error(), &self.task.spec.run.options.from) {
             // Such as a full disk, which other workers may not have. Errors of the storage have no code of the system.
             (Some(_), _) if pieces.len() > 1 => Ok(Outcome::Halved(pieces.len().div_ceil(2))),
@@ -284,6 +294,7 @@ impl Workspace {
             &[FileRole::Input, FileRole::Source, FileRole::Attached],
             state,
         )?;
+
         let plan = self
             .runtime
             .block_on(self.task.store.read_state())?
@@ -292,6 +303,7 @@ impl Workspace {
         commands
             .shared()
             .map_or(Ok(()), |template| self.check_program(template))?;
+
         let watch = CommandWatch::new(&self.policy);
         // Each pod has one worker.
         let worker = PieceWorker::new(
@@ -306,6 +318,7 @@ impl Workspace {
             &self.upload,
             PiecePathFinder::new(&self.run, &commands, &plan.kind),
         );
+
         let is_shell = commands.shared().is_none_or(Template::is_shell);
         Ok(PreparedWork {
             commands,
@@ -321,6 +334,7 @@ impl Workspace {
         if state.prepared.is_none() {
             state.prepared = Some(self.prepare_work(state)?);
         }
+
         let WorkState {
             prepared,
             bundle,
@@ -330,12 +344,14 @@ impl Workspace {
             ..
         } = state;
         let work = prepared.as_mut().expect("it was set above");
+
         let begun = if work.worker.has_calls() {
             Ok(())
         } else {
             self.begin_pieces(pieces, work, fetched)
         };
         let mut ran = begun.and_then(|()| self.await_pieces(pieces, work, bundle));
+
         let PreparedWork {
             worker,
             own_files,
@@ -349,6 +365,7 @@ impl Workspace {
             }) {
                 strays.end_rest();
             }
+
             let trace = worker.watch.take_trace();
             *has_pipes |= trace.as_ref().is_some_and(|trace| trace.own.has_pipes);
             let trace = if *count <= OBSERVED_PIECES {
@@ -358,6 +375,7 @@ impl Workspace {
             };
             self.add_findings(&mut records[0], trace, strays, fetched);
         }
+
         for file in own_files.drain(
             ..if worker.has_calls() {
                 0
@@ -391,10 +409,12 @@ impl Workspace {
             .collect();
         work.own_files.sort_by(|a, b| a.path.cmp(&b.path));
         work.own_files.dedup_by(|a, b| a.path == b.path);
+
         work.count = work.count.saturating_add(1);
         if work.count > OBSERVED_PIECES && !work.has_pipes {
             work.worker.watch.end_observing();
         }
+
         work.own_files
             .iter()
             .try_for_each(|file| self.fetch_file(file, fetched))?;
@@ -418,6 +438,7 @@ impl Workspace {
             files,
             ..
         } = work;
+
         let context = self.describe_work(commands);
         let owner = if commands.shared().is_none() {
             pieces.first().map(|listed| listed.id)
@@ -428,10 +449,12 @@ impl Workspace {
             owner,
             programs: &[],
         };
+
         let add_files = |listed: &ListedPiece, record| Record {
             seen: list_seen_paths(files.select(listed)),
             ..record
         };
+
         if self.run.work.is_call() {
             let Some(ended) = worker.await_calls(context, subject, false, bundle)? else {
                 return Ok(Outcome::Stopped);
@@ -443,6 +466,7 @@ impl Workspace {
                     .collect(),
             ));
         }
+
         *lock(&self.fault) = worker.check_last_answer(context, pieces.first())?;
         Ok(match worker.run(context, pieces, subject, bundle)? {
             Outcome::Ended(records) => Outcome::Ended(
@@ -493,6 +517,7 @@ impl Workspace {
                 },
             )
         };
+
         let mut watch = CommandWatch::without_collecting(&self.policy);
         Ok(self
             .executor
@@ -507,6 +532,7 @@ impl Workspace {
         {
             worker.close(self.describe_work(commands))?;
         }
+
         let template = self.prepare_tool(self.run.check_join()?, state)?;
         let mut plan = self
             .runtime
@@ -514,6 +540,7 @@ impl Workspace {
             .context("the plan is missing")?;
         plan.joined = None;
         let data = self.task.store.open_data(Some(plan));
+
         let mut watch = CommandWatch::new(&self.policy);
         let mut record = run_join(
             &self.executor,
@@ -523,6 +550,7 @@ impl Workspace {
             &mut watch,
             &mut state.bundle,
         )?;
+
         record.iter_mut().for_each(|record| {
             self.add_findings(
                 record,
@@ -575,6 +603,7 @@ impl Workspace {
     fn fetch_file(&self, file: &UploadFile, fetched: &mut FetchedFiles) -> Result<()> {
         let path = file.path.as_path();
         let _ = fs::remove_file(path);
+
         let mut options = File::options();
         options
             .write(true)
@@ -583,6 +612,7 @@ impl Workspace {
         let created =
             fs::create_dir_all(path.parent().unwrap_or(path)).and_then(|()| options.open(path));
         let mut copy = created.on_path("write", path)?;
+
         for part in file
             .parts
             .iter()
@@ -591,6 +621,7 @@ impl Workspace {
             copy.write_all(&self.runtime.block_on(self.task.uploads.read_part(part))?)
                 .on_path("write", path)?;
         }
+
         // An old time, so that even a write within the same tick of the clock is noticed.
         let about = copy
             .set_modified(SystemTime::now() - Duration::from_secs(1))

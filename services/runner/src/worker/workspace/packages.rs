@@ -50,6 +50,7 @@ impl Workspace {
     ) -> Result<Option<String>> {
         // The requirements may name a wheel among them.
         self.fetch_shared(&[FileRole::Input], state)?;
+
         let mut text = vec![];
         for part in self
             .upload
@@ -59,6 +60,7 @@ impl Workspace {
         {
             text.extend(self.runtime.block_on(self.task.uploads.read_part(part))?);
         }
+
         let python = describe_python();
         if !python.uv.exists() {
             let hint = "ask an administrator for the image that docker/Dockerfile builds";
@@ -68,6 +70,7 @@ impl Workspace {
             )
             .into());
         }
+
         let installed = python.install(&self.executor, &String::from_utf8_lossy(&text), pins);
         Ok(installed.map_err(|error| match self.memory.take_excess() {
             Some(reason) => {

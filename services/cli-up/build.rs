@@ -7,6 +7,7 @@ fn main() -> io::Result<()> {
         .ok_or_else(|| io::Error::other("cargo sets CARGO_MANIFEST_DIR"))?;
     let sample = Path::new(&manifest).join("../../docs/samples/swj");
     println!("cargo::rerun-if-changed={}", sample.display());
+
     let mut names = Vec::new();
     for entry in fs::read_dir(&sample)? {
         let path = entry?.path();
@@ -18,6 +19,7 @@ fn main() -> io::Result<()> {
         }
     }
     names.sort();
+
     let mut list = String::from("[\n");
     for path in &names {
         let name = path.file_name().unwrap_or_default().display();
@@ -29,6 +31,7 @@ fn main() -> io::Result<()> {
         .map_err(io::Error::other)?;
     }
     list.push_str("]\n");
+
     let out = env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("cargo sets OUT_DIR"))?;
     fs::write(Path::new(&out).join("sample.rs"), list)
 }

@@ -38,6 +38,7 @@ pub fn print_start(facts: &StartFacts<'_>, ui: &mut Ui) -> CommandResult {
     ui.print_line(format_args!(
         "marea {version}: all services in one process, ready in {took}"
     ))?;
+
     let web = format!("http://{}", facts.address);
     let mut rows = vec![
         (
@@ -67,6 +68,7 @@ pub fn print_start(facts: &StartFacts<'_>, ui: &mut Ui) -> CommandResult {
         ),
         ("Cluster", facts.cluster.to_string()),
     ];
+
     let StartFacts {
         options, settings, ..
     } = facts;
@@ -82,10 +84,12 @@ pub fn print_start(facts: &StartFacts<'_>, ui: &mut Ui) -> CommandResult {
     rows.extend(list_real_servers(&settings.platform, &settings.tally.mongo));
     rows.push(("Data", describe_data(options, settings)));
     rows.push(("Access", describe_access(options, settings, &ui.program)));
+
     for (what, text) in rows {
         let what = ui.paint(Tone::Dim, format_args!("{what:<8}"));
         ui.print_line(format_args!("  {what} {text}"))?;
     }
+
     let broken = facts
         .broken
         .values()
@@ -95,6 +99,7 @@ pub fn print_start(facts: &StartFacts<'_>, ui: &mut Ui) -> CommandResult {
     warnings.try_for_each(|warning| {
         ui.print_line(format_args!("  warning: {}", escape_controls(&warning)))
     })?;
+
     Ok(ui.print_line("")?)
 }
 
@@ -183,11 +188,13 @@ mod tests {
             blobs,
             ..Platform::default()
         };
+
         let shown: Vec<_> = list_real_servers(
             &platform,
             &"mongodb://c/?tlsCertificateKeyFilePassword=x".into(),
         )
         .collect();
+
         let expected = [
             ("Queues", "amqp://marea:***@a:5672/v,amqp://b"),
             ("Records", "/srv/blobs"),

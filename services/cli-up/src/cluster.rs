@@ -63,6 +63,7 @@ async fn connect_context(
     let connected = apply_engine::connect(&source).await.map_err(|e| {
         Failure::usage(e).hint("list your contexts with `kubectl config get-contexts`")
     })?;
+
     let permissions = permissions::read_permissions(&connected.client, &connected.namespace)
         .await
         .map_err(|e| {
@@ -71,6 +72,7 @@ async fn connect_context(
                 connected.server
             ))
         })?;
+
     let engine = Box::new(applier.create_engine(&connected));
     Ok(Cluster::Real {
         engine,
@@ -185,6 +187,7 @@ impl Cluster {
                 permissions.only_namespace.as_ref(),
             ),
         };
+
         let mut environments = EnvironmentPart::list(config)?;
         let is_unset = environments
             .iter()
@@ -201,6 +204,7 @@ impl Cluster {
                 }
             }
         }
+
         Ok(environments)
     }
 

@@ -120,6 +120,7 @@ impl Contests {
             bus,
             ..
         } = self;
+
         let stop = CancellationToken::new();
         let ending = {
             let stop = stop.clone();
@@ -134,6 +135,7 @@ impl Contests {
                 stop.cancel();
             }
         };
+
         async move {
             tokio::join!(tally::run_counting(&tally, &counting, stop), ending);
         }

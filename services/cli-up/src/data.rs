@@ -29,6 +29,7 @@ pub fn open(options: &UpOptions, folder: &Path) -> Result<Database, Failure> {
     if options.ephemeral {
         return Database::open_temporary().map_err(database_failure);
     }
+
     if options.reset {
         reset(folder)?;
     }
@@ -38,6 +39,7 @@ pub fn open(options: &UpOptions, folder: &Path) -> Result<Database, Failure> {
                 .hint("choose an empty or a new folder: --data DIR"),
         );
     }
+
     let has_lost_database = !options.reset && is_marked(folder) && !has_database(folder);
     let database = Database::open(folder).map_err(database_failure)?;
     // Only a warning, because deleting the files is a way to start afresh.
@@ -47,6 +49,7 @@ pub fn open(options: &UpOptions, folder: &Path) -> Result<Database, Failure> {
             folder.display()
         );
     }
+
     mark(folder).map_err(|e| folder_failure(folder, e))?;
     Ok(database)
 }

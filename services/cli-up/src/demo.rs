@@ -58,12 +58,14 @@ pub async fn run(
         &format!("http://{}", own_address(address)),
         std::env::var("MAREA_TOKEN").ok(),
     )?;
+
     // In a real cluster, the repeated deployments would use resources of others.
     let rollouts = async {
         if settings.own.kube_context.is_empty() {
             Box::pin(rollouts::run(&client, &settings.versions)).await;
         }
     };
+
     let (_, (), shown) = tokio::join!(
         casting::run(&client),
         rollouts,
@@ -83,12 +85,14 @@ async fn show_progress(
     if let Err(failure) = show_fractal(address, state, ui).await {
         _ = failure.report(&ui.program);
     }
+
     if settings.own.kube_context.is_empty() {
         explain_tasks(ui)?;
     }
     if let Err(failure) = task::run(client, ui).await {
         _ = failure.report(&ui.program);
     }
+
     let program = ui.program.clone();
     let load_hint = if banner::is_checkout() {
         ": make load"
@@ -108,6 +112,7 @@ async fn show_progress(
         format!("      {program} versions   {program} contest standings bands --watch"),
         format!("      {}   Ctrl-C stops", banner::manual_hint(&program)),
     ];
+
     live::show(
         client,
         &invitation.into_iter().chain(below).collect::<Vec<_>>(),

@@ -54,9 +54,11 @@ pub fn run(options: UpOptions, ui: &mut Ui) -> CommandResult {
         return Ok(ui.print_text(&settings.to_yaml())?);
     }
     refuse_open_access(&options, &settings)?;
+
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
+
     let is_new_database = options.reset || !data::has_database(&settings.own.data);
     let data = data::open(&options, &settings.own.data)?;
     runtime.block_on(unused_data::refuse_unused_data(&settings, &data))?;
@@ -64,11 +66,13 @@ pub fn run(options: UpOptions, ui: &mut Ui) -> CommandResult {
     if !is_new_database && !options.ephemeral {
         runtime.block_on(secrets_key::seal_plain_records(&settings, &data))?;
     }
+
     let folder = settings.own.data.clone();
     let done = runtime.block_on(run_services(&options, settings, &data, began, ui));
     // Services that still run after the time limit are aborted.
     runtime.shutdown_background();
     data.remove_temporary_folder();
+
     done?;
     if options.ephemeral {
         Ok(())
@@ -105,6 +109,7 @@ async fn run_services(
         .map_err(Failure::usage)?;
     bootstrap::raise_open_files_limit();
     let signals = Signals::listen()?;
+
     let listener = listen(settings.own.listen)?;
     let address = listener.local_addr()?;
     let shared = options.share.map(share::listen).transpose()?;
@@ -120,6 +125,7 @@ async fn run_services(
         shared,
         shared_address: keeper.as_ref().map(AddressKeeper::subscribe),
     };
+
     let demo_state = DemoState::choose(options)?;
     let starting = Box::pin(start(
         options,
@@ -134,6 +140,7 @@ async fn run_services(
         return stop::give_up_start();
     };
     let (running, cluster, public_contests) = started?;
+
     match signals
         .drain
         .run_until_cancelled(running.wait_until_ready(settings.uses_servers()))
@@ -143,6 +150,7 @@ async fn run_services(
         None if running.has_accepted_nothing().await => return stop::give_up_start(),
         None => return stop::drain(running, &signals, settings.platform.drain_seconds).await,
     }
+
     let broken = running.details();
     let took = began.elapsed();
     ui.program = program_with_server(&ui.program, address);
@@ -157,6 +165,7 @@ async fn run_services(
         },
         ui,
     )?;
+
     if options.share.is_some() {
         let url = keeper
             .as_ref()
@@ -171,6 +180,7 @@ async fn run_services(
     if let Some(file) = &options.ready_file {
         write_ready_file(file, address)?;
     }
+
     let following = keeper.map(|keeper| tokio::spawn(async move { keeper.follow_network().await }));
     let next_steps = Box::pin(show_next_steps(
         options,
@@ -183,6 +193,7 @@ async fn run_services(
         shown?;
         signals.drain.cancelled().await;
     }
+
     following.iter().for_each(JoinHandle::abort);
     let stopped = stop::drain(running, &signals, settings.platform.drain_seconds).await;
     telemetry::flush().await;
@@ -214,11 +225,13 @@ async fn start(
     let (mut context, stores) = Box::pin(parts::connect(options, settings, data)).await?;
     context.stopping = signals.drain.clone();
     parts::set_draw_key(settings, data).await?;
+
     let cluster = cluster::connect(settings, &settings.select_handler_database(data)).await?;
     let task_servers = cluster.connect_task_servers(&mut context, settings).await?;
     Arc::make_mut(&mut context.platform)
         .public_url
         .clone_from(&settings.platform.public_url);
+
     let contests = Contests::start(&context, settings, stores).await;
     // With servers, the start waits for every part, and so also for a corrected file.
     if !settings.uses_servers() {
@@ -228,10 +241,12 @@ async fn start(
         .into_iter()
         .for_each(|address| contests.share_at(address));
     let public_contests = contests.list_public_names();
+
     let environments = cluster
         .list_environments(&settings.versions)
         .map_err(|e| Failure::usage(format!("{e:#}")))?;
     let versions = Versions::new(&context, environments, &settings.versions);
+
     let prepared = PreparedServices {
         contests,
         versions,

@@ -48,6 +48,7 @@ pub async fn connect(
         in_redis,
         connect_ballot_log(&settings.tally, handler_database)
     )?;
+
     let access = if platform.admin_token.is_empty() {
         Access::allow_local(
             records.clone(),
@@ -59,6 +60,7 @@ pub async fn connect(
     } else {
         Access::require_tokens(records.clone(), &platform.admin_token)
     };
+
     let mut context = Context::new("marea", bus, records, states, access);
     context.guard = Guard {
         any_host: options.insecure,

@@ -75,6 +75,7 @@ fn needed_permissions() -> impl Iterator<Item = Permission> {
         core("events", "", "list"),
         core("namespaces", "", "create"),
     ];
+
     let kinds = ALLOWED_KINDS.iter().flat_map(|kind| {
         VERBS.map(|verb| Permission {
             group: kind.group,
@@ -151,6 +152,7 @@ async fn is_allowed(
         "kind": "SelfSubjectAccessReview",
         "spec": { "resourceAttributes": attributes },
     });
+
     let request = http::Request::post("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews")
         .header(http::header::CONTENT_TYPE, "application/json")
         .body(review.to_string().into_bytes())

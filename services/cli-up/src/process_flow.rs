@@ -119,11 +119,13 @@ impl ProcessFlow {
         let depths = Probe::new(MAX_DEPTH_AGE, DEPTH_TIMEOUT, move || {
             read_depths(bus.clone(), is_embedded).boxed()
         });
+
         let readiness = context.readiness.clone();
         let outages = Probe::new(MAX_CHECK_AGE, CHECK_TIMEOUT, move || {
             let readiness = readiness.clone();
             async move { readiness.check_all().await }.boxed()
         });
+
         let recording = Recording {
             depths,
             earlier: VecDeque::new(),
@@ -193,6 +195,7 @@ impl ProcessFlow {
         };
         recording.note_rest(&sample);
         let mut reading = recording.compare(&sample);
+
         let rules = self
             .autoscaler
             .list_rule_figures(MAX_RULES, self.replaced_stores.contains(&parts::KUBERNETES));
@@ -208,6 +211,7 @@ impl ProcessFlow {
                 rule.replicas.map_or(f64::NAN, |replicas| replicas as f64),
             );
         }
+
         // The clock may have jumped, for example while the computer slept.
         recording
             .history
@@ -231,6 +235,7 @@ impl FlowSource for ProcessFlow {
         if let Some((_, flow)) = cache.last.as_ref().filter(|(at, _)| at.elapsed() < MAX_AGE) {
             return flow.clone();
         }
+
         let outages = cache.outages.read().await;
         let measurement = self.share_measurement().await;
         let mut readings = measurement.readings.clone();
@@ -247,6 +252,7 @@ impl FlowSource for ProcessFlow {
                 now.set(Measure::Reachable, store.name, u8::from(answers).into());
             }
         }
+
         let installation = Installation {
             source: FlowOrigin::Process,
             problem: None,
@@ -256,6 +262,7 @@ impl FlowSource for ProcessFlow {
             replaced_stores: self.replaced_stores.clone(),
             rules: measurement.rules.clone(),
         };
+
         let flow = Arc::new(build_report(&readings, installation));
         cache.last = Some((measurement.sample.at, flow.clone()));
         flow
@@ -289,10 +296,12 @@ impl Recording {
             .iter()
             .rfind(|sample| now.at - sample.at >= MIN_RATE_WINDOW)
             .unwrap_or(oldest);
+
         let mut reading = Reading::new(Timestamp::now(), now.at - before.at);
         now.totals.add_rates(&before.totals, &mut reading);
         now.totals.add_percentiles(&oldest.totals, &mut reading);
         list_services().for_each(|service| reading.set(Measure::Replicas, service, 1.0));
+
         if let Some(at_rest) = self.difference_at_rest {
             let waiting = now.totals.queued_ballots - now.totals.finished_ballots - at_rest;
             let is_empty = now.depths.get(BALLOTS) == Some(&0.0);
@@ -302,6 +311,7 @@ impl Recording {
                 if is_empty { 0.0 } else { waiting.max(0.0) },
             );
         }
+
         for (part, depth) in &now.depths {
             reading.set(Measure::Depth, part, *depth);
             if let Some(earlier) = before.depths.get(part) {
@@ -337,6 +347,7 @@ async fn read_depths(bus: Arc<dyn Bus>, is_embedded: bool) -> Depths {
         join_all(names.into_iter().map(read)),
         read(DEAD_LETTER_QUEUE)
     );
+
     let sums = CONSUMERS.map(|consumer| {
         let own = queues
             .iter()
@@ -348,6 +359,7 @@ async fn read_depths(bus: Arc<dyn Bus>, is_embedded: bool) -> Depths {
     } else {
         None
     };
+
     let all = queues
         .into_iter()
         .chain(sums)

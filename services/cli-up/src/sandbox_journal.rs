@@ -52,6 +52,7 @@ fn update_index(transaction: &Transaction<'_>) -> rusqlite::Result<Option<i64>> 
             .query_row(&select, [], |row| row.get::<_, i64>(0))
             .optional()
     };
+
     let version = read_version("sandbox_version")?;
     let Some(stored) = version else {
         return Ok(None);
@@ -59,6 +60,7 @@ fn update_index(transaction: &Transaction<'_>) -> rusqlite::Result<Option<i64>> 
     if version == read_version("sandbox_index_version").unwrap_or(None) {
         return Ok(version);
     }
+
     tracing::info!(target: "marea", "building the index of the simulated cluster");
     transaction.execute("DELETE FROM sandbox_index", [])?;
     let mut index = IndexBuilder::default();
@@ -70,6 +72,7 @@ fn update_index(transaction: &Transaction<'_>) -> rusqlite::Result<Option<i64>> 
             &index.index_object(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?),
         )?;
     }
+
     insert_rows(transaction, &index.finish())?;
     set_version(transaction, "sandbox_index_version", stored)?;
     Ok(version)
@@ -88,6 +91,7 @@ impl Journal for EmbeddedJournal {
                 )
             })
             .collect();
+
         // SQLite has signed integers; the version stays far below their limit.
         let version = changes
             .iter()
@@ -95,6 +99,7 @@ impl Journal for EmbeddedJournal {
             .max()
             .unwrap_or(0)
             .cast_signed();
+
         self.0
             .write(move |transaction| write_changes(transaction, &rows, version))
             .await
@@ -112,6 +117,7 @@ fn write_changes(
     let mut remove = transaction.prepare_cached("DELETE FROM sandbox_objects WHERE key = ?1")?;
     let mut remove_row =
         transaction.prepare_cached("DELETE FROM sandbox_index WHERE entry = ?1 AND key = ?2")?;
+
     for (key, object, index) in rows {
         match object {
             Some(object) => put.execute((key, object))?,
@@ -122,6 +128,7 @@ fn write_changes(
         }
         insert_rows(transaction, &index.added)?;
     }
+
     set_version(transaction, "sandbox_version", version)?;
     set_version(transaction, "sandbox_index_version", version)
 }

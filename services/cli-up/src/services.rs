@@ -111,6 +111,7 @@ pub fn start(
         shared,
         data,
     } = prepared;
+
     let address = listener.local_addr()?;
     let configs = ServiceConfigs::new(settings, address);
     let built_in_rules = local_sources::rule_file(own_address(address));
@@ -123,6 +124,7 @@ pub fn start(
         is_simulated: matches!(cluster, Cluster::Simulated(_)),
         local_runs,
     };
+
     // The internal routes are served on the same port, but are not in the public document.
     let (internal, _document) =
         cluster_applier::routes(&context, &clusters, &task_servers).split_for_parts();
@@ -138,6 +140,7 @@ pub fn start(
             .merge(flow.route_source())
             .into(),
     );
+
     let has_private_metrics = !context.access.allows_missing_tokens();
     let app = App {
         guard: context.guard.clone(),
@@ -149,6 +152,7 @@ pub fn start(
     let front = explain_outages(front, move || {
         data.current_fault().map(|fault| fault.to_string())
     });
+
     let max_age = settings.platform.max_connection_age();
     let limits = Limits {
         connections: settings.ingest.connections,
@@ -162,6 +166,7 @@ pub fn start(
     let server = async {
         tokio::join!(server, OptionFuture::from(shared));
     };
+
     let mut running = RunningServices::new(context.clone(), stop.clone());
     // At the end, ingest waits for the last request, and tally for the last confirmed ballot.
     let requests_ended = CancellationToken::new();
@@ -172,6 +177,7 @@ pub fn start(
         contests.take_ballots(stop.clone(), requests_ended, ballots_confirmed.clone()),
     );
     running.spawn_infallible("tally", contests.count_ballots(ballots_confirmed));
+
     let applier = cluster_applier::run_on(
         context.clone(),
         clusters,
@@ -181,6 +187,7 @@ pub fn start(
     );
     running.spawn_infallible("cluster-applier", applier);
     running.spawn_task_pipeline(context, configs);
+
     let scaling = stop.clone();
     running.spawn_infallible("autoscaler", async move { autoscaler.scale(scaling).await });
     running.spawn_infallible("flow", flow.record_history(stop.clone()));
@@ -190,6 +197,7 @@ pub fn start(
         let sandbox = sandbox.clone();
         running.spawn_infallible("sandbox", async move { sandbox.run(stop).await });
     }
+
     Ok(running)
 }
 
@@ -217,6 +225,7 @@ fn merge_routes(
             ([(SIMULATED_HEADER, "true")], response)
         }));
     }
+
     Ok(OpenApiRouter::new()
         .merge(entrypoint::routes(context, &configs.entrypoint))
         .merge(states)
@@ -332,6 +341,7 @@ impl RunningServices {
                     .for_each(|part| self.context.readiness.tolerate(part));
                 return Ok(());
             }
+
             if tokio::time::Instant::now() > until {
                 let all = missing
                     .iter()
@@ -347,6 +357,7 @@ impl RunningServices {
                 tracing::warn!(target: "marea", missing = all, "not ready yet; waiting for every part to answer");
                 until += READY_TIMEOUT;
             }
+
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }

@@ -158,6 +158,7 @@ pub fn describe_settings_without_flags() -> String {
         Platform::HELP,
     ]
     .concat();
+
     let own = UpSettings::HELP
         .iter()
         .copied()
@@ -167,6 +168,7 @@ pub fn describe_settings_without_flags() -> String {
         .chain(all)
         .chain(more)
         .filter(|(key, _)| is_used(key) && !FLAGS.contains(key));
+
     let lines = wanted.map(|(key, help)| format!("  {key:<18} {}\n", help.trim()));
     format!(
         "Settings without a flag, for the configuration file or as variables MAREA_<SETTING>:\n{}",
@@ -213,6 +215,7 @@ fn given_flags(options: &UpOptions) -> impl Iterator<Item = (&'static str, Strin
         options.log_format.clone(),
         options.otlp.clone(),
     ];
+
     FLAGS
         .into_iter()
         .zip(texts)
@@ -234,6 +237,7 @@ fn read(
     for (key, text) in given_flags(options) {
         layers.add_text(key, &text, &format!("--{}", flag_name(key)))?;
     }
+
     let own: UpSettings = layers.read_settings()?;
     Ok(Settings {
         own: UpSettings {

@@ -45,12 +45,14 @@ impl AddressKeeper {
             Failure::usage("cannot find this computer's address in the local network")
                 .hint("connect to a network, or name the address: --share=192.168.1.20:8081")
         })?;
+
         data.create_tables(SCHEMA).await.map_err(Failure::failed)?;
         let stored = data.read(|db| {
             db.query_row("SELECT json FROM shared_address", [], |row| row.get(0))
                 .optional()
         });
         let stored: Option<String> = stored.map_err(Failure::failed)?;
+
         let follows_network = listening.ip().is_unspecified();
         let first = SharedAddress {
             url: url.clone(),
@@ -61,6 +63,7 @@ impl AddressKeeper {
         let last = stored
             .and_then(|json| serde_json::from_str(&json).ok())
             .unwrap_or(first);
+
         let keeper = Self {
             listening,
             data: data.clone(),
@@ -147,10 +150,12 @@ pub fn print_address(contests: &[String], public_url: &str, ui: &mut Ui) -> Comm
     } else {
         "Phones in this network"
     };
+
     ui.print_line(format_args!(
         "{who} can vote at {}, and reach nothing else:",
         escape_controls(&url)
     ))?;
+
     for line in audience::print_qr_code(&url) {
         // White on black, whatever the terminal's colours are.
         let (set, reset) = if ui.has_colors() {

@@ -28,6 +28,7 @@ pub async fn create_contest(
         must_be_new: true,
         ..PutContestOptions::default()
     };
+
     if let Err(error) = client
         .put_contest(NAME, ContestSource::Template(&answers), options)
         .await
@@ -36,6 +37,7 @@ pub async fn create_contest(
         tracing::warn!(target: "marea", %error, "the demo could not create its contest for phones");
         return None;
     }
+
     let condition = if is_shared {
         ""
     } else {

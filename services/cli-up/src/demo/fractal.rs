@@ -24,6 +24,7 @@ const TILES: u32 = 48;
 pub async fn run(state: Option<&Path>) -> Result<String, Failure> {
     let program = std::env::current_exe().map_err(Failure::failed)?;
     let join = format!("{} fractal {{out}}", RawText::from(&*program).quote());
+
     let mut command = Command::new(&program);
     command.args([
         "run",
@@ -39,12 +40,14 @@ pub async fn run(state: Option<&Path>) -> Result<String, Failure> {
         .arg(&program)
         .args(["fractal", "{out}", "{}"])
         .envs(state.map(|folder| ("XDG_STATE_HOME", folder)));
+
     let ran = command
         .stdin(Stdio::null())
         .kill_on_drop(true)
         .output()
         .await
         .map_err(Failure::failed)?;
+
     let said = String::from_utf8_lossy(&ran.stderr);
     if ran.status.success()
         && let Some(summary) = said.lines().rfind(|line| line.contains(" done, "))
@@ -68,6 +71,7 @@ pub fn render(options: &FractalOptions) -> CommandResult {
         )?;
         return Ok(io::stdout().write_all(&pixels)?);
     }
+
     let mut picture = Picture::new();
     for tile in (0..TILES).map(|number| Tile::of(number, TILES)) {
         let mut pixels = vec![0; tile.count_bytes()];
@@ -76,6 +80,7 @@ pub fn render(options: &FractalOptions) -> CommandResult {
             .map_err(|error| Failure::failed(format!("cannot read a tile: {error}")))?;
         picture.paste(&tile, &pixels);
     }
+
     Ok(fs::write(
         options.folder.join("fractal.png"),
         picture.encode().map_err(Failure::failed)?,

@@ -76,11 +76,13 @@ impl Board {
             .saturating_sub(TOTALS_WIDTH)
             .clamp(*TOTALS_COLUMNS.start(), *TOTALS_COLUMNS.end());
         let sums_at = sums_at.min(columns.saturating_sub(sums.len() + 1));
+
         let rows = standings
             .tallies
             .get(self.tally)
             .map(|ranking| ranking.rows.as_slice())
             .unwrap_or_default();
+
         let mut text = format!("{:<9} ", self.contest);
         for row in rows.iter().filter(|row| !row.is_only_listed) {
             let row = escape_controls(&(self.row)(row));
@@ -89,6 +91,7 @@ impl Board {
             }
             text = text + &row + &" ".repeat(GAP);
         }
+
         pad_text(&text, sums_at) + &sums
     }
 
@@ -135,11 +138,13 @@ pub async fn show(client: &Client, below: &[String], ui: &mut Ui) -> CommandResu
     // The first request only sets the start of the rates.
     read_lines(&mut boards, client).await;
     tokio::time::sleep(REFRESH_INTERVAL).await;
+
     let mut shown = read_lines(&mut boards, client).await;
     shown
         .iter()
         .chain(below)
         .try_for_each(|line| ui.print_line(line))?;
+
     let mut logged = count_logged_lines();
     loop {
         tokio::time::sleep(if terminal {
@@ -152,6 +157,7 @@ pub async fn show(client: &Client, below: &[String], ui: &mut Ui) -> CommandResu
         if lines == shown {
             continue;
         }
+
         if !terminal {
             lines.iter().try_for_each(|line| ui.print_line(line))?;
             shown = lines;

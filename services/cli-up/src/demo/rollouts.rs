@@ -93,10 +93,12 @@ async fn deploy_next(client: &Client, environments: &[Name]) -> Result<bool, Err
     if known.as_ref().is_some_and(is_deleted) {
         return Ok(false);
     }
+
     let version = EARLIER_VERSIONS + known.as_ref().map_or(0, |task| task.desired_revision) + 1;
     for report in list_reports(environments, version, known.is_none(), Timestamp::now()) {
         client.record_version(&report).await?;
     }
+
     let content = MANIFEST.replace("VERSION", &format_version(version));
     let files = vec![SourceFile {
         name: "checkout.yaml".to_owned(),
@@ -111,6 +113,7 @@ async fn deploy_next(client: &Client, environments: &[Name]) -> Result<bool, Err
         Some(task) => client.replace_task(&task.id.to_string(), &upload).await?,
         None => client.submit_task(&upload).await?,
     };
+
     let id = accepted.id.to_string();
     let mut status = client.get_status(&id).await?;
     while find_end(&status, accepted.revision).is_none() {
@@ -120,6 +123,7 @@ async fn deploy_next(client: &Client, environments: &[Name]) -> Result<bool, Err
         );
         status = answer?;
     }
+
     Ok(true)
 }
 
@@ -145,6 +149,7 @@ fn list_reports(
         let versions = (0..)
             .map(|place| newest.saturating_sub(age + place * LAG))
             .take_while(|version| *version > 0);
+
         reports.extend(
             environments
                 .iter()
@@ -160,6 +165,7 @@ fn list_reports(
                 }),
         );
     }
+
     reports
 }
 

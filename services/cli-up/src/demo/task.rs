@@ -33,11 +33,13 @@ pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
         ..Upload::default()
     };
     let objects = find_known_objects(&upload.files, &Tenant::local());
+
     let known = find_task(client, NAME).await?;
     let accepted = match known.filter(|task| task.state != State::RolledBack) {
         Some(task) => client.replace_task(&task.id.to_string(), &upload).await?,
         None => client.submit_task(&upload).await?,
     };
+
     let id = accepted.id.suffix();
     let end = id.get(id.len().saturating_sub(4)..).unwrap_or_default();
     let program = ui.program.clone();
@@ -51,6 +53,7 @@ pub async fn run(client: &Client, ui: &mut Ui) -> CommandResult {
         format!("show its manifests: {program} get {NAME}")
     };
     ui.print_line(format_args!("Task {NAME} (…{end}); {hint}"))?;
+
     // From the second start on, the scaling rule has set another number of replicas than the sample's manifest.
     let what = Wait {
         objects,

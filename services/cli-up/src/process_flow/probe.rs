@@ -42,6 +42,7 @@ impl<T: Clone + Send + 'static> Probe<T> {
         if let Some(finished) = self.pending.take_if(|request| request.is_finished()) {
             self.last = finished.await.ok();
         }
+
         let timeout = if self.find_recent().is_some() {
             REFRESH_TIMEOUT
         } else {
@@ -54,6 +55,7 @@ impl<T: Clone + Send + 'static> Probe<T> {
                 (Instant::now(), answer)
             })
         });
+
         if let Ok(answer) = tokio::time::timeout(timeout, request).await {
             self.pending = None;
             self.last = answer.ok();

@@ -89,12 +89,14 @@ impl Totals {
             .chain(stores)
             .chain(ballots.map(|measure| (measure, BALLOTS)));
         totals.counts.extend(all.map(|key| (key, 0.0)));
+
         for series in text.lines().filter_map(Series::parse) {
             match series.name.strip_suffix("_bucket") {
                 Some(histogram) => totals.add_bucket(histogram, &series),
                 None => totals.add_count(&series),
             };
         }
+
         totals
     }
 
@@ -114,6 +116,7 @@ impl Totals {
             }
             _ => {}
         }
+
         let mut add =
             |measure, part| *self.counts.entry((measure, part)).or_default() += series.value;
         match (series.name, series.label("outcome")) {
@@ -156,6 +159,7 @@ impl Totals {
             _ if series.label("operation") == WAITING_OPERATION => return None,
             other => find_store(other)?,
         };
+
         let bound: f64 = series.label("le").parse().ok()?;
         let buckets = self.durations.entry(part).or_default();
         match buckets.binary_search_by(|(known, _)| known.total_cmp(&bound)) {

@@ -40,6 +40,7 @@ pub fn run(shell: Shell, ui: &mut Ui) -> CommandResult {
     // Complete `marea`, whichever path it was called by.
     generate(shell, &mut parser, "marea", &mut script);
     let script = String::from_utf8_lossy(&script);
+
     let commands: Vec<&str> = parser
         .get_subcommands()
         .filter(|sub| takes_task(sub))
@@ -60,6 +61,7 @@ pub fn run(shell: Shell, ui: &mut Ui) -> CommandResult {
         Shell::Zsh => complete_in_zsh(&script),
         _ => script.into_owned(),
     };
+
     Ok(ui.print_text(&script.replace("LIST_TASKS", LIST_TASKS))?)
 }
 

@@ -41,6 +41,7 @@ pub fn main() -> ExitCode {
     if let Some(code) = observer::run_helper() {
         return code;
     }
+
     // Otherwise, usage lines would show the name of the file, which is `program` in container images.
     let parsed = build_parser().bin_name("marea").try_get_matches();
     #[cfg(not(feature = "full"))]
@@ -55,6 +56,7 @@ pub fn main() -> ExitCode {
         print_usage_document(&failure);
         return failure.report("marea");
     }
+
     let cli = match parsed.and_then(|parsed| Cli::from_arg_matches(&parsed)) {
         Ok(cli) => cli,
         Err(error) => {
@@ -71,6 +73,7 @@ pub fn main() -> ExitCode {
                 .map_or(ExitCode::SUCCESS, |()| report_usage_error(&error));
         }
     };
+
     let program = format_program(&cli);
     let mut ui = Ui::new(
         program.clone(),
@@ -82,6 +85,7 @@ pub fn main() -> ExitCode {
         cli::Command::Up(options) => cli_up::run(*options, &mut ui),
         command => block_on(commands::run(command, &cli.global, &mut ui)),
     };
+
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -205,6 +209,7 @@ fn report_usage_error(error: &clap::Error) -> ExitCode {
             .trim_start_matches("error: ");
         print_usage_document(&failure::Failure::usage(message).hint("see `{marea} --help`"));
     }
+
     let is_command = |name: &str| {
         error
             .get(ContextKind::Usage)
@@ -224,11 +229,13 @@ fn report_usage_error(error: &clap::Error) -> ExitCode {
             quote_path(Path::new(word))
         );
     }
+
     if let Some(ContextValue::String(option)) = error.get(ContextKind::InvalidArg)
         && let Some(format @ ("json" | "yaml")) = option.strip_prefix("--")
     {
         report!("\n  tip: choose the format with `-o {format}`");
     }
+
     if is_command(" up ")
         && error
             .get(ContextKind::InvalidArg)
@@ -236,6 +243,7 @@ fn report_usage_error(error: &clap::Error) -> ExitCode {
     {
         report!("\n  tip: give the address and the port together: `--listen 127.0.0.1:9000`");
     }
+
     if let (ErrorKind::MissingRequiredArgument, Some(ContextValue::Strings(missing))) =
         (error.kind(), error.get(ContextKind::InvalidArg))
         && missing.iter().any(|argument| argument == "<CONTEST>")
@@ -245,6 +253,7 @@ fn report_usage_error(error: &clap::Error) -> ExitCode {
             ui::called_program()
         );
     }
+
     if error.use_stderr() {
         failure::Exit::Usage.into()
     } else {

@@ -47,6 +47,7 @@ fn collect_names(command: &Command, path: &str, names: &mut BTreeSet<String>) {
         };
         names.insert(format!("{shown} --{long} {short} {value}"));
     }
+
     for sub in command
         .get_subcommands()
         .filter(|sub| sub.get_name() != "help")
@@ -64,6 +65,7 @@ fn the_manual_lists_every_command() {
         "# Command line\n\nGenerated from the code by a test of `services/marea` (`BLESS=1`); do not edit.\n\n\
          `marea help COMMAND` prints the same in a terminal.\n\n## `marea`\n\n"
             .to_owned();
+
     let _ = writeln!(
         page,
         "{}",
@@ -73,10 +75,12 @@ fn the_manual_lists_every_command() {
             .unwrap_or_default()
     );
     write_notes(&command, &mut page);
+
     let (global, _) = option_tables(&command);
     let _ = write!(page, "\nEvery command takes these options:\n\n{global}");
     write_commands(&command, "marea", &mut page);
     write_services(&mut page);
+
     check_page("docs/reference/command-line.md", &page);
 }
 
@@ -161,6 +165,7 @@ fn option_name(arg: &Arg) -> String {
     } else {
         String::new()
     };
+
     let Some(long) = arg.get_long() else {
         return value;
     };
@@ -176,6 +181,7 @@ fn explain_option(arg: &Arg) -> String {
     if !arg.get_action().takes_values() {
         return text;
     }
+
     let values = if arg.is_hide_possible_values_set() {
         vec![]
     } else {
@@ -192,6 +198,7 @@ fn explain_option(arg: &Arg) -> String {
             format!("`{}`{help}", value.get_name())
         });
     let values = values.collect::<Vec<_>>().join(", ");
+
     if !values.is_empty() {
         let _ = write!(text, "<br>Values: {values}");
     }

@@ -216,6 +216,7 @@ fn describe_refusal(last: &Command, status: &FollowStatus) -> Event {
         problem: Some(problem.clone()),
         ..EventData::default()
     };
+
     Event::new(
         EventType::CommitRefused,
         last.tenant.clone(),

@@ -163,6 +163,7 @@ impl EntrypointService {
     fn new(context: &Context, config: &Config) -> Self {
         let applier = ApplierClient::new(&config.applier_url, &context.internal_token);
         let targets = config.targets.keys().cloned().collect();
+
         Self(Arc::new(ServiceParts {
             context: context.clone(),
             applier,

@@ -79,6 +79,7 @@ impl EntrypointService {
         let Some(holder) = self.context.records.find_name_holder(tenant, name).await? else {
             return Ok(());
         };
+
         match self
             .find_name_use(
                 &TaskKey {

@@ -72,6 +72,7 @@ impl NextCommand {
                 &[],
             );
         }
+
         match &self.action {
             Action::Apply { sources } => hash_request(
                 &format!("replace {} {matched}", key.id),
@@ -303,6 +304,7 @@ impl EntrypointService {
         let Some(sent) = next.idempotency_key.as_deref().map(hash_key) else {
             return Ok(None);
         };
+
         let mut has_gap = false;
         for revision in revisions {
             let stored = self.context.records.read_command(key, revision).await?;
@@ -311,6 +313,7 @@ impl EntrypointService {
                 return Ok(Some(stored));
             }
         }
+
         if has_gap {
             Err(explain_removed_request())
         } else {
@@ -389,6 +392,7 @@ async fn check_conditions(
             detail,
         ));
     }
+
     match (&next.action, &last.action) {
         (Action::Delete, _) => Ok(()),
         (_, Action::Delete) => {

@@ -221,6 +221,7 @@ impl SubmitQuery {
             self.target.as_deref(),
             targets,
         )?;
+
         let Self {
             commit,
             uncommitted,

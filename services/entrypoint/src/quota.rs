@@ -344,6 +344,7 @@ impl EntrypointService {
         limit: usize,
     ) -> Result<Vec<String>, HttpError> {
         self.list_new_tasks(tenant).await?;
+
         let reads = self
             .find_existing_tasks(tenant, limit)
             .await?
@@ -360,6 +361,7 @@ impl EntrypointService {
                     .await?;
                 Ok(last.map_or_else(|| id.to_string(), |command| command.name.to_string()))
             });
+
         try_join_all(reads).await
     }
 

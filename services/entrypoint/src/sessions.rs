@@ -187,6 +187,7 @@ async fn read_session(
         .records
         .read_token_note(&caller.actor)
         .await?;
+
     let tenant = caller.tenant.name.clone();
     let namespace = caller.tenant.default_namespace().to_owned();
     Ok(Json(CurrentSession {

@@ -118,6 +118,7 @@ impl EntrypointService {
                 .await
             },
         );
+
         reads
             .buffer_unordered(CONCURRENT_READS)
             .try_filter_map(futures::future::ok)

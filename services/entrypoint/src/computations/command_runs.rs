@@ -241,6 +241,7 @@ impl EntrypointService {
             let detail = "this installation has no RabbitMQ for tasks; ask an administrator to set MAREA_TASK_RABBITMQ";
             return Err(HttpError::unprocessable("not-possible", detail));
         }
+
         if !upload.missing.is_empty() {
             let message = format!(
                 "{} parts of the upload are missing; send them first",
@@ -250,6 +251,7 @@ impl EntrypointService {
                 Problem::error("upload", message).at("upload"),
             ]));
         }
+
         if upload.free_bytes == 0 && !is_dry_run {
             let detail = "the tenant's computations have used all of its storage; delete some, or ask an administrator \
                           to raise `max_storage_bytes`";
@@ -279,6 +281,7 @@ impl EntrypointService {
                 Bytes::new(),
             )
             .await?;
+
         bootstrap::read_answer(answer)
             .await
             .map_err(|error| match error.status() {

@@ -24,6 +24,7 @@ pub(super) fn write_body(
         }
         (None, _) => format!("{}/", receiver.page_url),
     };
+
     match receiver.format {
         EventFormat::CloudEvents => (
             "application/cloudevents+json",
@@ -113,6 +114,7 @@ fn describe_event(event: &Event) -> String {
         ..
     } = &event.data;
     let revision = revision.unwrap_or_default();
+
     match (event.kind, reverted_to) {
         (EventType::RevisionDone, _) if provenance.repair => {
             format!("revision {revision} has undone edits by hand")

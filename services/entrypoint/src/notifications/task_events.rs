@@ -388,6 +388,7 @@ fn create_event(
         provenance: status.find_provenance(revision),
         ..EventData::default()
     };
+
     Event::new(
         kind,
         status.tenant.clone(),

@@ -159,6 +159,7 @@ impl RevisionApplier<'_> {
         let Some(id) = list_annotations(rendered, FROM).find_map(|id| id.parse().ok()) else {
             return Ok(None);
         };
+
         let key = TaskKey {
             tenant: self.key.tenant.clone(),
             id,

@@ -235,6 +235,7 @@ impl RunningStep<'_> {
             created,
             ..
         } = self.command;
+
         match effect {
             Effect::PublishStart => {
                 self.log_start();
@@ -290,6 +291,7 @@ impl RunningStep<'_> {
             }
             Effect::Wait => {}
         }
+
         Ok(None)
     }
 
@@ -407,12 +409,14 @@ impl RunningStep<'_> {
             rendered,
             ..
         } = *self;
+
         let is_reverting = matches!(self.step.action, StepAction::Revert(_));
         let trial_step = if is_reverting {
             None
         } else {
             self.trial.as_ref().map(|trial| trial.step)
         };
+
         Reporter {
             context,
             command,

@@ -99,6 +99,7 @@ pub(super) async fn explain_health(
             id: reference.task,
         })
         .await?;
+
     let healthy = if reference.healthy {
         HealthyObjects::Include
     } else {

@@ -208,6 +208,7 @@ impl InternalApi {
         let Some(newest) = history.newest_rendered(next).await? else {
             return Ok(PlanResponse::default());
         };
+
         let session = self
             .open_planning_session(request, key, history, next, &newest)
             .await?;
@@ -216,6 +217,7 @@ impl InternalApi {
             .plan_deletion(&inventory)
             .await
             .map_err(convert_error)?;
+
         Ok(PlanResponse {
             plan,
             ..PlanResponse::default()

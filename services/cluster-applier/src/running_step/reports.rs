@@ -64,6 +64,7 @@ impl Reporter<'_> {
                 &observation.objects,
             )
             .await?;
+
         let postponed = self
             .step
             .reported

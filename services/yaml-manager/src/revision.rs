@@ -319,6 +319,7 @@ impl SubmissionHandler {
         let CoreContext {
             access, records, ..
         } = &self.context;
+
         match tokio::try_join!(
             access.find_tenant(&key.tenant),
             records.read_rendered(key, to)

@@ -265,20 +265,22 @@ fn plan_deletion_costs(
         return vec![];
     }
 
-    let cost = |(position, candidate): (usize, &PodWork<'_>)| {
-        let cost = match candidate.pod.deletion_cost {
-            _ if position < removed => COST_OF_REMOVED_PODS,
-            // Left over from a step that did not happen, or set by somebody else.
-            left if left <= COST_OF_REMOVED_PODS => 0,
-            kept => kept,
-        };
-        (cost != candidate.pod.deletion_cost).then(|| DeletionCost {
-            pod: candidate.pod.name.clone(),
-            cost,
+    removal_order
+        .iter()
+        .enumerate()
+        .filter_map(|(position, candidate)| {
+            let cost = match candidate.pod.deletion_cost {
+                _ if position < removed => COST_OF_REMOVED_PODS,
+                // Left over from a step that did not happen, or set by somebody else.
+                left if left <= COST_OF_REMOVED_PODS => 0,
+                kept => kept,
+            };
+            (cost != candidate.pod.deletion_cost).then(|| DeletionCost {
+                pod: candidate.pod.name.clone(),
+                cost,
+            })
         })
-    };
-
-    removal_order.iter().enumerate().filter_map(cost).collect()
+        .collect()
 }
 
 fn to_size(replicas: u32) -> usize {

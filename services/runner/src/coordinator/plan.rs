@@ -310,7 +310,7 @@ impl<B: Broker> Coordinator<'_, B> {
         }
 
         let data = self.task.store.open_data(None);
-        let list = move || {
+        spawn_blocking(move || {
             let printed = BufReader::new(open_whole(&data, record.stdout)?);
             let mut list = list_lines(
                 printed,
@@ -320,8 +320,8 @@ impl<B: Broker> Coordinator<'_, B> {
             )?;
             list.notes.extend(record.describe_split_errors());
             Ok(Some(list))
-        };
-        spawn_blocking(list).await?
+        })
+        .await?
     }
 
     /// Returns the text and the name of the file with this role.

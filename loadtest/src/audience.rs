@@ -120,17 +120,16 @@ impl Hall {
             .collect::<Result<Vec<_>>>()?;
         let cpu = CpuTime::now().since(&cpu).per(PHONES.into());
         let (mut received, mut counted): (Vec<f64>, Vec<f64>) = times.into_iter().unzip();
-        let probe = || async {
+        until("each vote counts once", COUNT_TIMEOUT, || async {
             let totals = self.reader.standings("hall", &[]).await?.totals;
             ensure!(
                 (totals.counted, totals.received()) == (PHONES.into(), PHONES.into()),
                 "{totals:?}"
             );
             Ok(())
-        };
-        until("each vote counts once", COUNT_TIMEOUT, probe)
-            .await
-            .map_err(|why| anyhow!(why))?;
+        })
+        .await
+        .map_err(|why| anyhow!(why))?;
         let p50 = percentile(&mut received, 50.0);
         let p99 = percentile(&mut received, 99.0);
         let shown = percentile(&mut counted, 99.0);

@@ -41,7 +41,7 @@ pub async fn records_and_messages<B: Blobs, M: Bus>(
     writers: usize,
     time: Duration,
 ) -> Result<f64> {
-    let one = || async {
+    rate(writers, time, || async {
         // Same path as in Marea, which creates a folder per task.
         let key = format!("bare/tasks/{}/000001/command", task_model::TaskId::new());
         blobs.create(&key, Bytes::copy_from_slice(body)).await?;
@@ -50,8 +50,8 @@ pub async fn records_and_messages<B: Blobs, M: Bus>(
         bus.publish(&Route::Queue(&YAML_MANAGER), message)
             .await
             .context("publish")
-    };
-    rate(writers, time, one).await
+    })
+    .await
 }
 
 /// Returns how often per second this many workers complete `one`.
@@ -60,16 +60,15 @@ where
     F: Future<Output = Result<()>>,
 {
     let began = Instant::now();
-    let worker = || async {
-        let mut done = 0_u64;
-        while began.elapsed() < time {
-            one().await?;
-            done += 1;
-        }
-        anyhow::Ok(done)
-    };
     let counts: Vec<u64> = stream::iter(0..workers)
-        .map(|_| worker())
+        .map(|_| async {
+            let mut done = 0_u64;
+            while began.elapsed() < time {
+                one().await?;
+                done += 1;
+            }
+            anyhow::Ok(done)
+        })
         .buffer_unordered(workers)
         .try_collect()
         .await?;

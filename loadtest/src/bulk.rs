@@ -135,24 +135,28 @@ pub fn create_message(ballots: &[String]) -> Result<CastRequest> {
         .iter()
         .map(|field| field.name.clone())
         .collect();
-    let ballot = |json: &String| {
-        let object: serde_json::Value = serde_json::from_str(json)?;
-        let value = |field: &String| Value {
-            value: match &object[field] {
-                serde_json::Value::String(text) => Some(value::Value::Text(text.clone())),
-                other => other.as_i64().map(value::Value::Integer),
-            },
-        };
-        anyhow::Ok(Ballot {
-            values: fields.iter().map(value).collect(),
-            ..Ballot::default()
-        })
-    };
-    let ballots = ballots.iter().map(ballot).collect::<Result<_>>()?;
+    let ballots = ballots
+        .iter()
+        .map(|json| parse_ballot(json, &fields))
+        .collect::<Result<_>>()?;
     Ok(CastRequest {
         contest: definition.name,
         fields,
         voter: String::new(),
         ballots,
+    })
+}
+
+fn parse_ballot(json: &str, fields: &[String]) -> Result<Ballot> {
+    let object: serde_json::Value = serde_json::from_str(json)?;
+    let values = fields.iter().map(|field| Value {
+        value: match &object[field] {
+            serde_json::Value::String(text) => Some(value::Value::Text(text.clone())),
+            other => other.as_i64().map(value::Value::Integer),
+        },
+    });
+    Ok(Ballot {
+        values: values.collect(),
+        ..Ballot::default()
     })
 }

@@ -93,8 +93,10 @@ pub async fn measure(parts: &[Part], seconds: u32, rounds: usize) -> Result<Vec<
         topic,
     };
 
-    let measure_round = async |build: &Build| Box::pin(workload.measure_build(build)).await;
-    let compared = Compared::measure(rounds, measure_round).await?;
+    let compared = Compared::measure(rounds, async |build: &Build| {
+        Box::pin(workload.measure_build(build)).await
+    })
+    .await?;
 
     let mut peers = PeerRates::default();
     if parts.contains(&Part::Peers) {

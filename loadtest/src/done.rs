@@ -88,12 +88,12 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
 async fn time_tasks(client: &Client) -> Result<Vec<f64>> {
     let mut millis = vec![];
     for number in 0..TASKS {
-        let objects = |part| {
+        let objects = (0..5).map(|part| {
             format!(
                 "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: b{number}-{part}\ndata:\n  k: v\n"
             )
-        };
-        let content = (0..5).map(objects).collect::<Vec<_>>().join("---\n");
+        });
+        let content = objects.collect::<Vec<_>>().join("---\n");
         let taken = time_task(
             client,
             vec![SourceFile {

@@ -66,15 +66,16 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
         "no stand-in images: {}",
         String::from_utf8_lossy(&built.stderr)
     );
-    let measure_build = async |build: &Build| {
-        let run = async || {
-            let cluster = Box::pin(FullCluster::start()).await?;
-            Some(Box::pin(install_and_measure(&cluster, build, seconds)).await)
-        };
-        tokio::task::block_in_place(|| in_own_network(run))
-            .context("this machine cannot start the node")?
-    };
-    let compared = Compared::measure(rounds, measure_build).await?;
+    let compared = Compared::measure(rounds, async |build: &Build| {
+        tokio::task::block_in_place(|| {
+            in_own_network(async || {
+                let cluster = Box::pin(FullCluster::start()).await?;
+                Some(Box::pin(install_and_measure(&cluster, build, seconds)).await)
+            })
+        })
+        .context("this machine cannot start the node")?
+    })
+    .await?;
     let [ours, baseline] = compared.find_medians(|installed| installed.through_front.rate);
     let compare = |service: &str, ours: &Throughput, baseline: &Throughput| Row {
         what: format!(
@@ -189,15 +190,14 @@ async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<T
         load.requests
     );
     let wanted = before + load.requests;
-    let probe = || async {
+    until("the standings", COUNT_TIMEOUT, || async {
         tokio::time::sleep(COUNT_INTERVAL).await;
         let counted = client.standings("bands", &[]).await?.totals.counted;
         ensure!(counted >= wanted, "{counted} of {wanted} are counted");
         Ok(())
-    };
-    until("the standings", COUNT_TIMEOUT, probe)
-        .await
-        .map_err(|why| anyhow!(why))?;
+    })
+    .await
+    .map_err(|why| anyhow!(why))?;
     let rate = load.requests as f64 / began.elapsed().as_secs_f64();
     let cpu = CpuTime::now().since(&cpu).per(load.requests as f64 / 1e3);
     // wrk does not wait for the last request of each connection.
@@ -217,7 +217,7 @@ async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<T
 
 /// Returns the number of counted votes, once it has reached a minimum and none is in flight.
 async fn await_counted(client: &Client, minimum: u64) -> Result<u64> {
-    let probe = || async {
+    until("the audit", COUNT_TIMEOUT, || async {
         tokio::time::sleep(COUNT_INTERVAL).await;
         let audit = client.audit("bands").await?;
         ensure!(
@@ -225,8 +225,7 @@ async fn await_counted(client: &Client, minimum: u64) -> Result<u64> {
             "{audit:?}"
         );
         Ok(audit.totals.counted)
-    };
-    until("the audit", COUNT_TIMEOUT, probe)
-        .await
-        .map_err(|why| anyhow!(why))
+    })
+    .await
+    .map_err(|why| anyhow!(why))
 }

@@ -267,7 +267,7 @@ async fn create_limited_tenant(
 
 async fn run_tasks(client: &Client, prefix: &str, count: usize) -> Result<f64> {
     let began = Instant::now();
-    let post = |number: usize| async move {
+    let submissions = (0..count).map(|number| async move {
         let content = format!(
             "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {prefix}-{number}\ndata:\n  k: v\n"
         );
@@ -283,8 +283,8 @@ async fn run_tasks(client: &Client, prefix: &str, count: usize) -> Result<f64> {
             .await?
             .id;
         anyhow::Ok(id.to_string())
-    };
-    let posts = stream::iter((0..count).map(post)).buffer_unordered(CONCURRENT_POSTS);
+    });
+    let posts = stream::iter(submissions).buffer_unordered(CONCURRENT_POSTS);
     let ids: Vec<String> = posts.try_collect().await?;
     for id in &ids {
         let mut version = 0;

@@ -170,18 +170,17 @@ fn s3_options(s3: &S3) -> Options {
 
 /// Returns how many records per second the store creates for as many clients as entrypoint has.
 async fn put_rate(blobs: &ObjectBlobs, seconds: u32) -> Result<f64> {
-    let put = || async {
-        let key = format!("bare/tasks/{}/000001/command", task_model::TaskId::new());
-        blobs
-            .create(&key, Bytes::from_static(BODY.as_bytes()))
-            .await
-            .map(drop)
-            .context("put")
-    };
     bare::rate(
         CONNECTIONS as usize,
         Duration::from_secs(seconds.into()),
-        put,
+        || async {
+            let key = format!("bare/tasks/{}/000001/command", task_model::TaskId::new());
+            blobs
+                .create(&key, Bytes::from_static(BODY.as_bytes()))
+                .await
+                .map(drop)
+                .context("put")
+        },
     )
     .await
 }

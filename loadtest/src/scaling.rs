@@ -58,11 +58,12 @@ pub async fn measure(only: &[String]) -> Result<()> {
     let cluster = Box::pin(Cluster::start(Scaler::HorizontalPodAutoscalers)).await?;
     let mut driven = vec![];
     let mut gaps = vec![];
-    let is_wanted = |service: &&str| only.is_empty() || only.iter().any(|name| name == service);
-    for load in LOADS
-        .iter()
-        .filter(|load| load.services.iter().any(is_wanted))
-    {
+    let wanted_loads = LOADS.iter().filter(|load| {
+        load.services
+            .iter()
+            .any(|service| only.is_empty() || only.iter().any(|name| name == service))
+    });
+    for load in wanted_loads {
         eprintln!("scaling: load on {}: {load}", load.services.join(", "));
         driven.extend(
             drive::scale_up(&cluster, load)
@@ -90,16 +91,15 @@ pub async fn measure(only: &[String]) -> Result<()> {
     }
     let vanished = measure_gaps(&cluster, &gaps).await?;
     eprintln!("scaling: {vanished:?}");
-    let all_down = || async {
+    until("one pod of each service", SCALE_DOWN_TIMEOUT, || async {
         cluster
             .observer
             .all_at_one()
             .then_some(())
             .ok_or("some services have more than one pod")
-    };
-    until("one pod of each service", SCALE_DOWN_TIMEOUT, all_down)
-        .await
-        .map_err(anyhow::Error::msg)?;
+    })
+    .await
+    .map_err(anyhow::Error::msg)?;
     let samples = cluster.observer.samples();
     driven
         .iter_mut()

@@ -100,7 +100,7 @@ async fn run(up: &Up, script: &str, ids: &Path, seconds: u32) -> Result<LoadResu
 /// Reads every status once.
 async fn read_all(url: &str, ids: &str) -> Result<()> {
     let client = http();
-    let read = |id: &str| {
+    let requests = ids.lines().map(|id| {
         let request = client.get(format!("{url}/status/{id}"));
         async move {
             request
@@ -111,8 +111,8 @@ async fn read_all(url: &str, ids: &str) -> Result<()> {
                 .await
                 .map(drop)
         }
-    };
-    let reads = stream::iter(ids.lines().map(read)).buffer_unordered(CONNECTIONS as usize);
+    });
+    let reads = stream::iter(requests).buffer_unordered(CONNECTIONS as usize);
     Ok(reads.try_collect::<()>().await?)
 }
 

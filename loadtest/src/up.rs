@@ -155,16 +155,15 @@ impl RunningService {
     /// Waits until `/readyz` succeeds.
     pub async fn wait_until_ready(&self, name: &str) -> Result<()> {
         let probe = format!("{}/readyz", self.url);
-        let is_ready = || async {
+        until(name, START_TIMEOUT, || async {
             http()
                 .get(&probe)
                 .send()
                 .await?
                 .error_for_status()
                 .map(drop)
-        };
-        until(name, START_TIMEOUT, is_ready)
-            .await
-            .map_err(|why| anyhow::anyhow!("{why}\n{}", self.process.tail()))
+        })
+        .await
+        .map_err(|why| anyhow::anyhow!("{why}\n{}", self.process.tail()))
     }
 }

@@ -177,15 +177,15 @@ fn result_row(
     let results: Vec<_> = others()
         .map(|other| format!("{}: {}", other.server, other.text()))
         .collect();
-    let to_text = |other: &LoadResult| {
+    let ratio_texts = others().map(|other| {
         let (rate, p99) = ratios(other);
         format!("{} {rate:.2}, p99 {p99:.2}", other.server)
-    };
+    });
     Row {
         what: format!("POST /votes of one vote, {nodes} broker node(s), {connections} connections"),
         ours: ours.text(),
         bare: results.join("; "),
-        ratio: others().map(to_text).collect::<Vec<_>>().join("; "),
+        ratio: ratio_texts.collect::<Vec<_>>().join("; "),
         goal: if connections >= MIN_GOAL_CONNECTIONS {
             "≥ 0.75 of hyper alone"
         } else {

@@ -169,11 +169,10 @@ async fn create_administrator(installation: &TaskInstallation) -> Result<String>
     let tenant: Tenant = serde_json::from_value(
         json!({"name": "infra", "namespaces": ["infra"], "cluster_wide": true}),
     )?;
-    let put = async || installation.client.put_tenant(&tenant, false).await;
     testkit::until(
         "the account is granted",
         std::time::Duration::from_secs(30),
-        put,
+        || installation.client.put_tenant(&tenant, false),
     )
     .await
     .map_err(anyhow::Error::msg)?;

@@ -136,20 +136,21 @@ async fn delete(client: &Client, object: &Value) -> Result<()> {
 /// Returns tasks per second, where each task makes the same calls as Marea for one object: read the object, apply the
 /// parent, and apply the object.
 pub async fn tasks(client: &Client, workers: usize, count: usize) -> Result<f64> {
-    let one = |number: usize| async move {
-        let mut object = config_map(&format!("bare-task-{number}"));
-        let parent = config_map(&format!("bare-parent-{number}"));
-        let api = api(client, &object)?;
-        api.get_metadata_opt(name(&object)).await?;
-        let made = send_apply(client, &parent, true).await?;
-        let uid = made.metadata.uid.context("an applied object has a uid")?;
-        object["metadata"]["ownerReferences"] =
-            json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": name(&parent), "uid": uid}]);
-        apply(client, &object).await
-    };
     let began = Instant::now();
     futures::stream::iter((0..count).map(Ok))
-        .try_for_each_concurrent(workers, one)
+        .try_for_each_concurrent(workers, |number| run_task(client, number))
         .await?;
     Ok(count as f64 / began.elapsed().as_secs_f64())
+}
+
+async fn run_task(client: &Client, number: usize) -> Result<()> {
+    let mut object = config_map(&format!("bare-task-{number}"));
+    let parent = config_map(&format!("bare-parent-{number}"));
+    let api = api(client, &object)?;
+    api.get_metadata_opt(name(&object)).await?;
+    let made = send_apply(client, &parent, true).await?;
+    let uid = made.metadata.uid.context("an applied object has a uid")?;
+    object["metadata"]["ownerReferences"] =
+        json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": name(&parent), "uid": uid}]);
+    apply(client, &object).await
 }

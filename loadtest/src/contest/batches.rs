@@ -27,7 +27,8 @@ pub fn create_batches(
     count: usize,
 ) -> Result<Vec<Bytes>> {
     let producer = Uuid::now_v7();
-    let batch = |number: usize| {
+    let mut batches = Vec::with_capacity(count);
+    for number in 0..count {
         let mut segments = Vec::new();
         for at in 0..BALLOTS {
             let json = ballots[(number * BALLOTS + at) % ballots.len()].as_bytes();
@@ -36,11 +37,10 @@ pub fn create_batches(
                 .map_err(|error| anyhow::anyhow!("{error:?}"))?;
             append_single_ballot(&mut segments, "", Uuid::now_v7(), &ballot);
         }
-        Ok(header(definition, producer, number)?
-            .encode(&segments)
-            .into())
-    };
-    (0..count).map(batch).collect()
+        let batch = header(definition, producer, number)?.encode(&segments);
+        batches.push(batch.into());
+    }
+    Ok(batches)
 }
 
 fn header(definition: &Definition, producer: Uuid, at: usize) -> Result<BatchHeader> {
@@ -69,7 +69,7 @@ pub async fn publish_batches(
     batches: &[Bytes],
 ) -> Result<()> {
     let key: Arc<str> = format!("votes.{}", definition.name).into();
-    let one = |(index, body): (usize, &Bytes)| {
+    let publishes = batches.iter().enumerate().map(|(index, body)| {
         let key = key.clone();
         let body = body.clone();
         async move {
@@ -82,8 +82,8 @@ pub async fn publish_batches(
             };
             bus.publish(&route, message).await.context("publish")
         }
-    };
-    stream::iter(batches.iter().enumerate().map(one))
+    });
+    stream::iter(publishes)
         .buffer_unordered(CONCURRENT_PUBLISHES)
         .try_collect()
         .await

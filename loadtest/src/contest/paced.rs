@@ -81,12 +81,11 @@ pub async fn run(url: &str, bodies: &[String], pace: Pace) -> Result<PacedResult
 /// Returns the times of voters who act independently at this mean rate, the same for the same seed.
 pub fn draw_random_schedule(rate: f64, seconds: u32, seed: u64) -> Vec<Duration> {
     let mut random = StdRng::seed_from_u64(seed);
-    let next = |last: &Duration| {
+    std::iter::successors(Some(Duration::ZERO), |last: &Duration| {
         Some(*last + Duration::from_secs_f64(-(1.0 - random.random::<f64>()).ln() / rate))
-    };
-    std::iter::successors(Some(Duration::ZERO), next)
-        .take_while(|after| after.as_secs() < seconds.into())
-        .collect()
+    })
+    .take_while(|after| after.as_secs() < seconds.into())
+    .collect()
 }
 
 /// Like [`run`], with the time of each request.

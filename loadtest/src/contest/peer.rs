@@ -95,8 +95,10 @@ impl Peer {
         let process = Process::start(name, command, &folder.join(format!("{name}.log")));
         let url = format!("http://127.0.0.1:{port}");
         let live = format!("{url}/livez");
-        let probe = || async { http().get(&live).send().await?.error_for_status().map(drop) };
-        let ready = until(name, START_TIMEOUT, probe).await;
+        let ready = until(name, START_TIMEOUT, || async {
+            http().get(&live).send().await?.error_for_status().map(drop)
+        })
+        .await;
         ensure!(ready.is_ok(), "{name} did not start: {}", process.tail());
         Ok(Self {
             name,

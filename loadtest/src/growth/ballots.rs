@@ -52,19 +52,19 @@ impl GrowingData for CastBallots {
     async fn add(&mut self, url: &str, count: usize) -> Result<()> {
         let client = http();
         let address = format!("{url}/votes");
-        let send = |body: String| {
-            let request = client
-                .post(&address)
-                .header("content-type", "application/x-ndjson")
-                .body(body);
-            async move {
-                let response = request.send().await?;
-                anyhow::Ok((response.status().as_u16(), response.text().await?))
-            }
-        };
-        let cast = |number: usize| cast_ballots(&self.bodies[number % self.bodies.len()], &send);
-        let requests =
-            stream::iter((0..count / Self::STEP).map(cast)).buffer_unordered(CONNECTIONS);
+        let casts = (0..count / Self::STEP).map(|number| {
+            cast_ballots(&self.bodies[number % self.bodies.len()], |body: String| {
+                let request = client
+                    .post(&address)
+                    .header("content-type", "application/x-ndjson")
+                    .body(body);
+                async move {
+                    let response = request.send().await?;
+                    anyhow::Ok((response.status().as_u16(), response.text().await?))
+                }
+            })
+        });
+        let requests = stream::iter(casts).buffer_unordered(CONNECTIONS);
         requests.try_collect::<()>().await?;
         self.accepted += count as u64;
         Ok(())
@@ -74,7 +74,7 @@ impl GrowingData for CastBallots {
     async fn wait_until_processed(&self, url: &str) -> Result<()> {
         let client = Client::new(url, None)?;
         let accepted = self.accepted;
-        let compare = || async {
+        until("the standings", PROCESSING_TIMEOUT, || async {
             let standings = client
                 .standings("bands", &[("tally", "bands"), ("top", "1")])
                 .await;
@@ -84,10 +84,9 @@ impl GrowingData for CastBallots {
             } else {
                 Err(format!("{counted} of {accepted} accepted ballots count"))
             }
-        };
-        until("the standings", PROCESSING_TIMEOUT, compare)
-            .await
-            .map_err(anyhow::Error::msg)
+        })
+        .await
+        .map_err(anyhow::Error::msg)
     }
 
     fn list_reads(&self, url: &str) -> Vec<(&'static str, Vec<String>)> {
@@ -142,14 +141,13 @@ fn read_request_id(response: &str) -> Option<String> {
 
 /// Adds the ids that the server gave to the ballots of a request. With them, no ballot counts twice.
 fn add_ids(ballots: &str, request: &str) -> String {
-    let add_id = |(position, ballot): (usize, &str)| {
-        let start = format!(r#"{{"id":"{request}.{position}","#);
-        ballot.replacen('{', &start, 1)
-    };
     ballots
         .lines()
         .enumerate()
-        .map(add_id)
+        .map(|(position, ballot)| {
+            let start = format!(r#"{{"id":"{request}.{position}","#);
+            ballot.replacen('{', &start, 1)
+        })
         .collect::<Vec<_>>()
         .join("\n")
 }

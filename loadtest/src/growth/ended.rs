@@ -44,7 +44,7 @@ pub async fn measure(contests: usize) -> Result<Vec<Row>> {
         .await?;
     eprintln!("growth: {contests} contests are closed");
     let used = measure_idle(&mut server, REST_TIME).await?;
-    let compare = |(new, used): (&Figure, &Figure)| {
+    let rows = new.iter().zip(&used).map(|(new, used)| {
         let ratio = used.value / new.value;
         let has_goal = used.what.starts_with(REQUESTS);
         Row {
@@ -59,8 +59,8 @@ pub async fn measure(contests: usize) -> Result<Vec<Row>> {
             goal: if has_goal { "at most 1.2" } else { NO_GOAL },
             met: !has_goal || ratio <= MAX_RATIO,
         }
-    };
-    Ok(new.iter().zip(&used).map(compare).collect())
+    });
+    Ok(rows.collect())
 }
 
 async fn run_task(client: &Client, number: usize) -> Result<()> {
@@ -84,30 +84,28 @@ async fn run_task(client: &Client, number: usize) -> Result<()> {
 }
 
 async fn await_state(client: &Client, id: &str, wanted: State) -> Result<()> {
-    let has_state = || async {
+    until(id, PROCESSING_TIMEOUT, || async {
         let state = client.get_status(id).await?.state;
         ensure!(state == wanted, "it is {}", state.as_str());
         Ok(())
-    };
-    until(id, PROCESSING_TIMEOUT, has_state)
-        .await
-        .map_err(anyhow::Error::msg)
+    })
+    .await
+    .map_err(anyhow::Error::msg)
 }
 
 async fn run_contest(client: &Client, name: &str) -> Result<()> {
     let parts = "kind: votes, fields: {band: {type: string}}, tallies: {bands: {by: [band]}}";
     let file = format!("{{name: {name}, title: Ended, {parts}}}");
     // A tenant may have only so many contests that do not rest yet.
-    let create = || {
+    until(name, PROCESSING_TIMEOUT, || {
         client.put_contest(
             name,
             ContestSource::File(&file),
             PutContestOptions::default(),
         )
-    };
-    until(name, PROCESSING_TIMEOUT, create)
-        .await
-        .map_err(anyhow::Error::msg)?;
+    })
+    .await
+    .map_err(anyhow::Error::msg)?;
     client.cast(name, br#"[{"band": "Luna"}]"#.to_vec()).await?;
     client.set_gate(name, false, None).await?;
     Ok(())

@@ -33,7 +33,8 @@ impl GrowingData for SubmittedTasks {
 
     async fn add(&mut self, url: &str, count: usize) -> Result<()> {
         let client = &Client::new(url, None)?.retry_for(RETRY_TIME);
-        let submit = |number: usize| async move {
+        let first = self.ids.len();
+        let submissions = (first..first + count).map(|number| async move {
             let content = format!(
                 "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: growth-{number}\ndata:\n  k: v\n"
             );
@@ -50,10 +51,8 @@ impl GrowingData for SubmittedTasks {
                     .await?
                     .id,
             )
-        };
-        let first = self.ids.len();
-        let posts =
-            stream::iter((first..first + count).map(submit)).buffer_unordered(CONCURRENT_POSTS);
+        });
+        let posts = stream::iter(submissions).buffer_unordered(CONCURRENT_POSTS);
         self.ids.extend(posts.try_collect::<Vec<_>>().await?);
         Ok(())
     }
@@ -68,7 +67,7 @@ impl GrowingData for SubmittedTasks {
             .take(CONCURRENT_POSTS)
             .map(TaskId::to_string)
         {
-            let read_final_state = || async {
+            let end = until(&format!("task {id}"), PROCESSING_TIMEOUT, || async {
                 let state = client
                     .get_status(&id)
                     .await
@@ -79,8 +78,8 @@ impl GrowingData for SubmittedTasks {
                 } else {
                     Err(format!("it is {}", state.as_str()))
                 }
-            };
-            let end = until(&format!("task {id}"), PROCESSING_TIMEOUT, read_final_state).await;
+            })
+            .await;
             let state = end.map_err(anyhow::Error::msg)?;
             ensure!(state == State::Done, "task {id} is {}", state.as_str());
         }
@@ -88,14 +87,14 @@ impl GrowingData for SubmittedTasks {
     }
 
     fn list_reads(&self, url: &str) -> Vec<(&'static str, Vec<String>)> {
-        let status = |number: usize| {
+        let status_urls = (0..READS).map(|number| {
             format!(
                 "{url}/status/{}",
                 self.ids[number * READ_DISTANCE % self.ids.len()]
             )
-        };
+        });
         vec![
-            ("GET status of a task", (0..READS).map(status).collect()),
+            ("GET status of a task", status_urls.collect()),
             (
                 "GET first page of tasks",
                 vec![format!("{url}/status"); READS],

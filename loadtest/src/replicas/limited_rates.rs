@@ -148,11 +148,11 @@ where
         (service, unit): (&'static str, &'static str),
         (guess, seconds): (f64, u32),
     ) -> Result<WorkRates> {
-        let attempt = async |replicas, expected| {
+        let rates = measure_each((service, unit), guess, async |replicas, expected| {
             self.measure_replicas(deployment, (service, replicas), expected, seconds)
                 .await
-        };
-        let rates = measure_each((service, unit), guess, attempt).await?;
+        })
+        .await?;
 
         deployment.lift_limits(service)?;
         let all_work = (self.fill)(deployment, 0).await?;
@@ -230,14 +230,13 @@ pub async fn wait_for_work(
     wanted: usize,
     count_work: &impl AsyncFn(&Deployment<'_>) -> Result<f64>,
 ) -> Result<()> {
-    let is_done = || async {
+    until("the backlog", DRAIN_TIMEOUT, || async {
         let done = count_work(deployment).await?;
         ensure!(done >= wanted as f64, "{done} of {wanted} are done");
         Ok(())
-    };
-    until("the backlog", DRAIN_TIMEOUT, is_done)
-        .await
-        .map_err(|why| anyhow!(why))
+    })
+    .await
+    .map_err(|why| anyhow!(why))
 }
 
 /// Result of limited replicas.

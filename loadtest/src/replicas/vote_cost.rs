@@ -44,11 +44,13 @@ struct VoteCost {
 pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
     let votes = Votes::create()?;
     let measure_cost = async |system: &System<'_>| system.measure_cost(&votes, seconds).await;
-    let measure_rates = async |system: &System<'_>| system.measure_rates(&votes, seconds).await;
 
     let one = compare(1, &votes, rounds, measure_cost).await?;
     let four = compare(4, &votes, rounds, measure_cost).await?;
-    let rates = compare(1, &votes, rounds, measure_rates).await?;
+    let rates = compare(1, &votes, rounds, async |system: &System<'_>| {
+        system.measure_rates(&votes, seconds).await
+    })
+    .await?;
 
     Ok(vec![
         describe_cpu(&one, 1),

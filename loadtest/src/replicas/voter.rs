@@ -47,17 +47,16 @@ impl VoteSender {
     pub async fn wait_until_counted(&self, deployment: &Deployment<'_>) -> Result<()> {
         let reader = Client::new(&deployment.list_urls("tally")[0], None)?;
         let sent = self.sent.get() as u64;
-        let is_counted_once = async || {
+        until("the standings", COUNT_TIMEOUT, || async {
             let counted = reader.standings(CONTEST, &[]).await?.totals.counted;
             ensure!(
                 counted == sent,
                 "{counted} votes are counted, and {sent} were accepted"
             );
             Ok(())
-        };
-        until("the standings", COUNT_TIMEOUT, is_counted_once)
-            .await
-            .map_err(|why| anyhow!(why))
+        })
+        .await
+        .map_err(|why| anyhow!(why))
     }
 
     /// Adds an id, because the client repeats a request whose outcome is unknown.

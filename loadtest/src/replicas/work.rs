@@ -36,16 +36,26 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     let build = Build::current()?;
     let mut services = Box::pin(measure_task_services(&build, seconds)).await?;
 
-    let attempt = async |replicas, expected| {
-        Box::pin(measure_status_worker(&build, replicas, expected, seconds)).await
-    };
-    services.push(measure_each(("status-worker", "facts"), GUESSED_FACTS, attempt).await?);
+    let status_worker = measure_each(
+        ("status-worker", "facts"),
+        GUESSED_FACTS,
+        async |replicas, expected| {
+            Box::pin(measure_status_worker(&build, replicas, expected, seconds)).await
+        },
+    )
+    .await?;
+    services.push(status_worker);
     services.push(Box::pin(measure_ingest(&build, seconds)).await?);
 
-    let attempt = async |replicas, expected| {
-        Box::pin(measure_tally(&build, replicas, expected, seconds)).await
-    };
-    services.push(measure_each(("tally", "votes"), GUESSED_VOTES, attempt).await?);
+    let tally = measure_each(
+        ("tally", "votes"),
+        GUESSED_VOTES,
+        async |replicas, expected| {
+            Box::pin(measure_tally(&build, replicas, expected, seconds)).await
+        },
+    )
+    .await?;
+    services.push(tally);
 
     draw_work(&services)?;
 
@@ -81,17 +91,16 @@ async fn measure_task_services(build: &Build, seconds: u32) -> Result<Vec<WorkRa
     }
 
     let ids = RefCell::new(vec![]);
-    let submit = async |client: &Client| {
-        let accepted = client.submit_task(&tenant.write_next_task(1)).await?;
-        ids.borrow_mut().push(accepted.id.to_string());
-        Ok(())
-    };
     let entrypoint = measure_server(
         &mut deployment,
         ("entrypoint", "tasks"),
         seconds,
         Some(&tenant.token),
-        submit,
+        async |client: &Client| {
+            let accepted = client.submit_task(&tenant.write_next_task(1)).await?;
+            ids.borrow_mut().push(accepted.id.to_string());
+            Ok(())
+        },
     )
     .await?;
 
@@ -222,8 +231,14 @@ async fn measure_tally(
 async fn measure_ingest(build: &Build, seconds: u32) -> Result<WorkRates> {
     let mut deployment = Deployment::start(build, &["tally"], 1).await?;
     let voter = VoteSender::new();
-    let cast = async |client: &Client| voter.send_one(client).await;
-    let rates = measure_server(&mut deployment, ("ingest", "votes"), seconds, None, cast).await?;
+    let rates = measure_server(
+        &mut deployment,
+        ("ingest", "votes"),
+        seconds,
+        None,
+        async |client: &Client| voter.send_one(client).await,
+    )
+    .await?;
     voter.wait_until_counted(&deployment).await?;
     Ok(rates)
 }

@@ -84,11 +84,13 @@ impl Cluster {
             .depths(0, "%2f")
             .await
             .map_err(anyhow::Error::msg)?;
-        let is_its = |name: &str| match service {
-            "tally" => name.starts_with("marea.ballots."),
-            _ => name.trim_end_matches(".overflow").strip_prefix("marea.") == Some(service),
-        };
-        let own = queues.iter().filter(|queue| is_its(&queue.queue));
+        let own = queues.iter().filter(|queue| {
+            let name: &str = &queue.queue;
+            match service {
+                "tally" => name.starts_with("marea.ballots."),
+                _ => name.trim_end_matches(".overflow").strip_prefix("marea.") == Some(service),
+            }
+        });
         let messages: u64 = own.map(|queue| queue.ready + queue.unacknowledged).sum();
         Ok(messages as f64)
     }

@@ -46,16 +46,15 @@ pub async fn measure(seconds: u32, think: &str, other: Option<&Path>) -> Result<
         (n + request.num_requests, bad + request.num_failures)
     });
     let votes = count_accepted(&statistics, "POST /votes");
-    let lost = || async {
+    testkit::until("all accepted work to finish", END_TIMEOUT, || async {
         let counted = count_votes(&cluster).await? - before;
         let open = count_open_tasks(&cluster).await?;
         ensure!(counted == votes, "{counted} of {votes} votes were counted");
         ensure!(open == 0, "{open} tasks have not ended");
         Ok(())
-    };
-    testkit::until("all accepted work to finish", END_TIMEOUT, lost)
-        .await
-        .map_err(anyhow::Error::msg)?;
+    })
+    .await
+    .map_err(anyhow::Error::msg)?;
     println!(
         "replaced {replaced} processes and drained a node while {USERS} users sent {requests} requests: \
          {failures} failed, {} tasks ended, {votes} votes were counted, none was lost or counted twice",

@@ -87,15 +87,10 @@ pub fn lines(name: &str, caption: &str, users: &[u32], lines: &[Line]) -> Result
         .set_label_area_size(LabelAreaPosition::Left, 60)
         .set_label_area_size(LabelAreaPosition::Bottom, 35)
         .build_cartesian_2d(-0.1..last + 0.1, 0.0..end)?;
-    let label = |x: &f64| {
-        let near = (x - x.round()).abs() < 0.01 && *x > -0.05;
-        let step = users.get(x.round().max(0.0) as usize).filter(|_| near);
-        step.map_or(String::new(), ToString::to_string)
-    };
     chart
         .configure_mesh()
         .x_labels(users.len() * 2)
-        .x_label_formatter(&label)
+        .x_label_formatter(&|x: &f64| format_users(users, *x))
         .x_desc("users")
         .light_line_style(WHITE)
         .draw()?;
@@ -116,4 +111,14 @@ pub fn lines(name: &str, caption: &str, users: &[u32], lines: &[Line]) -> Result
         .draw()?;
     area.present()?;
     Ok(())
+}
+
+/// Returns the number of users of the step at `x`, or an empty label between two steps.
+fn format_users(users: &[u32], x: f64) -> String {
+    let is_at_step = (x - x.round()).abs() < 0.01 && x > -0.05;
+    if !is_at_step {
+        return String::new();
+    }
+    let step = users.get(x.round().max(0.0) as usize);
+    step.map_or(String::new(), ToString::to_string)
 }

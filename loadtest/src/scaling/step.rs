@@ -75,19 +75,21 @@ impl MetricServer {
         let load = Arc::new(AtomicU32::new(LOW_LOAD));
         let direct = load.clone();
         let scraped = load.clone();
-        // The adapter offers this series.
-        let text = move || async move {
-            format!(
-                "marea:service_backlog:min{{service=\"step\"}} {}\n",
-                scraped.load(Relaxed)
-            )
-        };
         let router = Router::new()
             .route(
                 "/load",
                 get(move || async move { Json(json!({"value": direct.load(Relaxed)})) }),
             )
-            .route("/metrics", get(text));
+            .route(
+                "/metrics",
+                get(move || async move {
+                    // The adapter offers this series.
+                    format!(
+                        "marea:service_backlog:min{{service=\"step\"}} {}\n",
+                        scraped.load(Relaxed)
+                    )
+                }),
+            );
         let serving = tokio::spawn(async move {
             if let Err(error) = axum::serve(listener, router).await {
                 eprintln!("scaling: the metric: {error}");
@@ -134,15 +136,14 @@ pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
     // The first step only shows that both work.
     for step in 0..=STEPS {
         server.load.store(LOW_LOAD, Relaxed);
-        let is_quiet = || async {
+        until("one replica each", DECISION_TIMEOUT, || async {
             let replicas =
                 try_join_all(DEPLOYMENTS.map(|name| read_replicas(&deployments, name))).await?;
             ensure!(replicas == [1; DEPLOYMENTS.len()], "{replicas:?} replicas");
             Ok(())
-        };
-        until("one replica each", DECISION_TIMEOUT, is_quiet)
-            .await
-            .map_err(anyhow::Error::msg)?;
+        })
+        .await
+        .map_err(anyhow::Error::msg)?;
         tokio::time::sleep(OFFSET * step).await;
         server.load.store(HIGH_LOAD, Relaxed);
         let began = Instant::now();

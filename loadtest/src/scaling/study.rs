@@ -143,13 +143,10 @@ async fn measure_level(
     let statistics = run_locust(cluster, users, seconds, think).await?;
     let samples = cluster.observer.samples();
     let meanwhile: Vec<&Sample> = samples.iter().filter(|sample| sample.at >= from).collect();
-    let max_pods = |service: &str| {
-        meanwhile
-            .iter()
-            .map(|sample| sample.desired(service))
-            .max()
-            .unwrap_or_default()
-    };
+    let max_pods = SERVICES.map(|service| {
+        let desired = meanwhile.iter().map(|sample| sample.desired(service));
+        (service.to_owned(), desired.max().unwrap_or_default())
+    });
     let mut times = BTreeMap::<u64, u64>::new();
     for (millis, count) in statistics
         .iter()
@@ -174,24 +171,19 @@ async fn measure_level(
         requests: statistics.iter().map(|request| request.num_requests).sum(),
         failures: statistics.iter().map(|request| request.num_failures).sum(),
         millis: [50, 75, 90, 95].map(|percent| percentile(&times, percent)),
-        pods: SERVICES
-            .map(|service| (service.to_owned(), max_pods(service)))
-            .into(),
+        pods: max_pods.into(),
         replica_seconds: count_replica_seconds(&meanwhile),
     })
 }
 
 fn count_replica_seconds(samples: &[&Sample]) -> f64 {
-    let ready = |sample: &Sample| {
-        sample
-            .services
-            .values()
-            .map(|replicas| replicas.ready)
-            .sum::<usize>() as f64
-    };
     samples
         .windows(2)
-        .map(|pair| (pair[1].at - pair[0].at) * ready(pair[0]))
+        .map(|pair| {
+            let services = pair[0].services.values();
+            let ready: usize = services.map(|replicas| replicas.ready).sum();
+            (pair[1].at - pair[0].at) * ready as f64
+        })
         .sum()
 }
 

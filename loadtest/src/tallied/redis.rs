@@ -30,15 +30,12 @@ pub async fn measure(seconds: u32) -> Result<Row> {
     let definition = contests::samples::bands();
     let count = (MIN_RATE * f64::from(seconds)) as usize / batches::BALLOTS;
     let bodies = batches::create_batches(&definition, &ballots(BALLOTS), count)?;
-    let entry = |body: &bytes::Bytes| {
+    let mut entries = Vec::with_capacity(bodies.len());
+    for body in &bodies {
         let batch = Batch::decode(body)?;
-        anyhow::Ok(LedgerEntry::from_verdicts(
-            &definition,
-            &batch,
-            &vec![BallotVerdict::Counted; batch.ballots.len()],
-        )?)
-    };
-    let entries: Vec<LedgerEntry> = bodies.iter().map(entry).collect::<Result<_>>()?;
+        let verdicts = vec![BallotVerdict::Counted; batch.ballots.len()];
+        entries.push(LedgerEntry::from_verdicts(&definition, &batch, &verdicts)?);
+    }
     let set = CounterSet {
         contest: definition.name.clone(),
         generation: 1,

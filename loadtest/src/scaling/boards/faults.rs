@@ -111,19 +111,18 @@ async fn seconds_until(
 ) -> Result<f64> {
     let began = tokio::time::Instant::now();
     let query = format!("ALERTS{{alertname=\"{alert}\", alertstate=\"firing\"}}");
-    let check = || async {
-        let now = cluster.stack.prometheus.has_data(&query).await?;
-        anyhow::ensure!(
-            now == firing,
-            "{alert} is {}",
-            if now { "firing" } else { "silent" }
-        );
-        Ok(())
-    };
     until(
         &format!("{alert} to {}", if firing { "fire" } else { "end" }),
         within,
-        check,
+        || async {
+            let now = cluster.stack.prometheus.has_data(&query).await?;
+            anyhow::ensure!(
+                now == firing,
+                "{alert} is {}",
+                if now { "firing" } else { "silent" }
+            );
+            Ok(())
+        },
     )
     .await
     .map_err(anyhow::Error::msg)?;

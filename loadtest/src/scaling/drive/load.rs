@@ -83,9 +83,10 @@ impl Drop for RunningLoad {
 impl Load {
     /// Returns the query for the series that the autoscaler of a service uses.
     pub fn query(&self, service: &str) -> String {
-        match self.is_backlog() {
-            true => format!("marea:service_backlog:min{{service=\"{service}\"}}"),
-            false => format!("avg(marea:pod_http_requests:rate1m{{service=\"{service}\"}})"),
+        if self.is_backlog() {
+            format!("marea:service_backlog:min{{service=\"{service}\"}}")
+        } else {
+            format!("avg(marea:pod_http_requests:rate1m{{service=\"{service}\"}})")
         }
     }
 

@@ -38,15 +38,19 @@ impl Webhook {
         let port = listener.local_addr().expect("it listens").port();
         let received = Arc::new(Mutex::new(vec![]));
         let shared = Arc::clone(&received);
-        let record = async move |UrlPath(path): UrlPath<String>, Json(body): Json<Value>| {
-            let alerts = body["alerts"].as_array().expect("a list of alerts").iter();
-            let firing = alerts.filter(|alert| alert["status"] == "firing");
-            shared
-                .lock()
-                .expect("no panic")
-                .extend(firing.map(|alert| (path.clone(), alert.clone())));
-        };
-        let routes = Router::new().route("/{path}", post(record));
+        let routes = Router::new().route(
+            "/{path}",
+            post(
+                async move |UrlPath(path): UrlPath<String>, Json(body): Json<Value>| {
+                    let alerts = body["alerts"].as_array().expect("a list of alerts").iter();
+                    let firing = alerts.filter(|alert| alert["status"] == "firing");
+                    shared
+                        .lock()
+                        .expect("no panic")
+                        .extend(firing.map(|alert| (path.clone(), alert.clone())));
+                },
+            ),
+        );
         let server =
             tokio::spawn(async { axum::serve(listener, routes).await.expect("it serves") });
         Self {
@@ -68,15 +72,15 @@ impl Webhook {
     pub async fn await_alert(&self, path: &str, name: &str, text: &str) {
         await_ok(&format!("the webhook gets {name}"), async || {
             let received = self.received.lock().expect("no panic");
-            let matches = |(at, alert): &(String, Value)| {
+            let has_arrived = received.iter().any(|(at, alert)| {
                 let summary = alert["annotations"]["summary"].as_str().unwrap_or_default();
                 at == path && alert["labels"]["alertname"] == name && summary.contains(text)
-            };
-            received
-                .iter()
-                .any(matches)
-                .then_some(())
-                .ok_or_else(|| format!("{received:?}"))
+            });
+            if has_arrived {
+                Ok(())
+            } else {
+                Err(format!("{received:?}"))
+            }
         })
         .await;
     }

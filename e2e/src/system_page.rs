@@ -89,13 +89,12 @@ async fn ask_broker(user: &User) -> u64 {
         )
         .await;
     let queues: Vec<Value> = serde_json::from_str(&listed).expect("JSON");
-    let is_for_tally = |queue: &&Value| {
-        let words: Vec<_> = queue["name"].as_str().expect("a name").split('.').collect();
-        matches!(words[..], ["marea", "ballots", _, index] if index.parse::<u8>().is_ok())
-    };
     queues
         .iter()
-        .filter(is_for_tally)
+        .filter(|queue| {
+            let words: Vec<_> = queue["name"].as_str().expect("a name").split('.').collect();
+            matches!(words[..], ["marea", "ballots", _, index] if index.parse::<u8>().is_ok())
+        })
         .filter_map(|queue| queue["messages"].as_u64())
         .sum()
 }

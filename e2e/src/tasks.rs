@@ -45,8 +45,11 @@ pub async fn run_printed_commands(user: &User, advice: &str) -> (String, Process
         shell(forward),
         &user.cluster.home().join("forward.log"),
     );
-    let probe = || user.http.get("http://127.0.0.1:8080/livez").send();
-    forwarder.await_ready(PATIENCE, probe).await;
+    forwarder
+        .await_ready(PATIENCE, || {
+            user.http.get("http://127.0.0.1:8080/livez").send()
+        })
+        .await;
     let running = tokio::time::timeout(PATIENCE, run(shell(&others.join("\n"))));
     (running.await.expect("in time").expect_success(), forwarder)
 }
@@ -154,25 +157,27 @@ pub async fn check_isolation(user: &User) {
 }
 
 pub async fn check_crashes(user: &User) {
-    let crash = async |number: usize| {
-        let name = format!("crash-{number}");
-        write_deployment(user, &name, "echo no settings; exit 7");
-        let ran = user
-            .marea(&format!("apply -f {name}.yaml --wait --ready-deadline 40s"))
-            .await;
-        assert_eq!(
-            (ran.code, read_state(user, &name).await),
-            (Some(1), json!("FAILED")),
-            "{}{}",
-            ran.out,
-            ran.err
-        );
-        assert_says(&ran.err, "with code 7");
-        user.marea(&format!("delete {name} --wait"))
-            .await
-            .expect_success();
-    };
     for first in (0..CRASHES).step_by(CONCURRENT_CRASHES) {
-        join_all((first..first + CONCURRENT_CRASHES).map(crash)).await;
+        let numbers = first..first + CONCURRENT_CRASHES;
+        join_all(numbers.map(|number| check_crash(user, number))).await;
     }
+}
+
+async fn check_crash(user: &User, number: usize) {
+    let name = format!("crash-{number}");
+    write_deployment(user, &name, "echo no settings; exit 7");
+    let ran = user
+        .marea(&format!("apply -f {name}.yaml --wait --ready-deadline 40s"))
+        .await;
+    assert_eq!(
+        (ran.code, read_state(user, &name).await),
+        (Some(1), json!("FAILED")),
+        "{}{}",
+        ran.out,
+        ran.err
+    );
+    assert_says(&ran.err, "with code 7");
+    user.marea(&format!("delete {name} --wait"))
+        .await
+        .expect_success();
 }

@@ -69,16 +69,15 @@ pub async fn run(command: Command) -> Ran {
 
 /// Repeats a probe until it succeeds.
 pub async fn await_ok<T>(condition: &str, probe: impl AsyncFn() -> Result<T, String>) -> T {
-    let slow_probe = || async {
+    until(condition, PATIENCE, || async {
         let result = probe().await;
         if result.is_err() {
             tokio::time::sleep(PROBE_PAUSE).await;
         }
         result
-    };
-    until(condition, PATIENCE, slow_probe)
-        .await
-        .unwrap_or_else(|why| panic!("{why}"))
+    })
+    .await
+    .unwrap_or_else(|why| panic!("{why}"))
 }
 
 #[track_caller]

@@ -60,15 +60,16 @@ impl Prometheus {
         let process = Process::start("prometheus", command, &folder.join("prometheus.log"));
 
         let url = format!("http://{listen}");
-        let probe = || async {
-            http()
-                .get(format!("{url}/-/ready"))
-                .send()
-                .await?
-                .error_for_status()
-                .map(drop)
-        };
-        process.await_ready(START_TIMEOUT, probe).await;
+        process
+            .await_ready(START_TIMEOUT, || async {
+                http()
+                    .get(format!("{url}/-/ready"))
+                    .send()
+                    .await?
+                    .error_for_status()
+                    .map(drop)
+            })
+            .await;
         Ok(Self {
             url,
             folder: folder.to_owned(),

@@ -141,16 +141,18 @@ async fn read_queue(person: &Person<'_>) -> Vec<Value> {
     let tasks = queue["tasks"]
         .as_array()
         .unwrap_or_else(|| panic!("no tasks in {queue}"));
-    let describe = |task: &Value| {
-        json!([
-            task["tenant"],
-            task["name"],
-            task["priority"],
-            task["running"],
-            task["before"]
-        ])
-    };
-    tasks.iter().map(describe).collect()
+    tasks
+        .iter()
+        .map(|task| {
+            json!([
+                task["tenant"],
+                task["name"],
+                task["priority"],
+                task["running"],
+                task["before"]
+            ])
+        })
+        .collect()
 }
 
 pub(super) async fn check_queue(alpha: &Person<'_>, beta: &Person<'_>) {

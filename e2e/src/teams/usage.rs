@@ -123,14 +123,11 @@ pub(super) async fn check_usage(watch: &PodWatch, teams: [&Person<'_>; 2]) {
     }
     let administrator = Person::administrator(teams[0].user);
     let report = administrator.ask_marea("usage --by tenant,task").await;
-    let has_deleted_run =
-        |row: &serde_json::Value| row["tenant"] == "beta" && row["task"] == "rival";
-    assert!(
-        report["rows"]
-            .as_array()
-            .is_some_and(|rows| rows.iter().any(has_deleted_run)),
-        "{report}"
-    );
+    let has_deleted_run = report["rows"].as_array().is_some_and(|rows| {
+        rows.iter()
+            .any(|row| row["tenant"] == "beta" && row["task"] == "rival")
+    });
+    assert!(has_deleted_run, "{report}");
     println!(
         "{}",
         administrator

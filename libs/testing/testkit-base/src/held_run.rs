@@ -60,15 +60,14 @@ pub async fn start_held(user: &User, options: &str) -> Started {
         &format!("run held --range 1..3 --time-limit 2m {options}"),
         &["--shell", HOLDS],
     ));
-    let read_log = || {
+    until("the second piece waits", TIMEOUT, || {
         ready(
             Some(user.run("logs held --local --piece 2").out)
                 .filter(|log| log.contains("waiting"))
                 .ok_or("no log"),
         )
-    };
-    until("the second piece waits", TIMEOUT, read_log)
-        .await
-        .expect("in time");
+    })
+    .await
+    .expect("in time");
     run
 }

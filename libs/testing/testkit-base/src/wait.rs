@@ -102,14 +102,14 @@ mod tests {
     /// Waits 10 s for a count that is right after `delay` seconds.
     async fn await_count(delay: u64) -> Result<(), String> {
         let right_at = Instant::now() + Duration::from_secs(delay);
-        let probe = || async move {
+        until("all ballots", Duration::from_secs(10), || async move {
             if Instant::now() >= right_at {
                 Ok(())
             } else {
                 Err("9 of 10")
             }
-        };
-        until("all ballots", Duration::from_secs(10), probe).await
+        })
+        .await
     }
 
     #[tokio::test(start_paused = true)]

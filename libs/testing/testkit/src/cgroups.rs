@@ -52,13 +52,12 @@ impl Cgroups {
                 .for_each(|path| _ = remove_tree(&path));
             fs::create_dir_all(hierarchy.join(&name)).expect("root may create cgroups");
             // With v1, a new cpuset has neither cores nor memory.
-            for file in ["cpuset.cpus", "cpuset.mems"]
-                .into_iter()
-                .filter(|_| hierarchy.ends_with("cpuset"))
-            {
-                let all = fs::read(hierarchy.join(file)).expect("a cpuset has this file");
-                fs::write(hierarchy.join(&name).join(file), all)
-                    .expect("root may change its cgroup");
+            if hierarchy.ends_with("cpuset") {
+                for file in ["cpuset.cpus", "cpuset.mems"] {
+                    let all = fs::read(hierarchy.join(file)).expect("a cpuset has this file");
+                    fs::write(hierarchy.join(&name).join(file), all)
+                        .expect("root may change its cgroup");
+                }
             }
         }
         // With v2, the kubelet would otherwise end with a message about its cgroup root.

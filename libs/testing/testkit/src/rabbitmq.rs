@@ -247,24 +247,26 @@ impl RabbitMq {
     async fn stuck_nodes(&self) -> Vec<usize> {
         let mut stuck = vec![];
         let began = Instant::now();
-        let count_waits = |node| (node, self.log(node).matches(STILL_WAITING).count());
-        let earlier_waits: Vec<_> = self.running_nodes().into_iter().map(count_waits).collect();
+        let earlier_waits: Vec<_> = self
+            .running_nodes()
+            .into_iter()
+            .map(|node| (node, self.log(node).matches(STILL_WAITING).count()))
+            .collect();
         for (node, earlier_waits) in earlier_waits {
-            let serves_or_is_stuck = || async move {
-                let serves = management::check_nodes(&self.nodes[node].management, 1).await;
-                if serves.is_err() {
-                    sleep(LOG_INTERVAL).await;
-                    if self.is_stuck(node, began, earlier_waits) {
-                        return Ok(false);
-                    }
-                }
-                serves.map(|()| true)
-            };
-            if !self
+            let has_started = self
                 .process(node)
-                .await_ready(START_TIMEOUT, serves_or_is_stuck)
-                .await
-            {
+                .await_ready(START_TIMEOUT, || async move {
+                    let serves = management::check_nodes(&self.nodes[node].management, 1).await;
+                    if serves.is_err() {
+                        sleep(LOG_INTERVAL).await;
+                        if self.is_stuck(node, began, earlier_waits) {
+                            return Ok(false);
+                        }
+                    }
+                    serves.map(|()| true)
+                })
+                .await;
+            if !has_started {
                 stuck.push(node);
             }
         }
@@ -305,13 +307,14 @@ impl RabbitMq {
     }
 
     fn running_nodes(&self) -> Vec<usize> {
-        let is_running = |node: &usize| {
-            self.nodes[*node]
-                .process
-                .as_ref()
-                .is_none_or(|p| p.pid().is_some())
-        };
-        (0..self.nodes.len()).filter(is_running).collect()
+        (0..self.nodes.len())
+            .filter(|node| {
+                self.nodes[*node]
+                    .process
+                    .as_ref()
+                    .is_none_or(|p| p.pid().is_some())
+            })
+            .collect()
     }
 
     fn process(&self, node: usize) -> &Process {

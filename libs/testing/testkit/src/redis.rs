@@ -321,8 +321,10 @@ async fn shared_once() -> Option<RedisCluster> {
     let Some(urls) = shared::read_list(shared::REDIS) else {
         return RedisCluster::start().await;
     };
-    let port = |url: &String| url.rsplit(':').next().and_then(|port| port.parse().ok());
-    let ports: Option<Vec<u16>> = urls.iter().map(port).collect();
+    let ports: Option<Vec<u16>> = urls
+        .iter()
+        .map(|url| url.rsplit(':').next().and_then(|port| port.parse().ok()))
+        .collect();
     let ports =
         ports.unwrap_or_else(|| panic!("{} is not a list of redis://host:port", shared::REDIS));
     Some(RedisCluster {

@@ -69,7 +69,9 @@ impl S3 {
         process
             .await_ready(START_TIMEOUT, || http().get(&endpoint).send())
             .await;
-        if let Some(pid) = process.pid().filter(|_| size.is_some()) {
+        if let Some(pid) = process.pid()
+            && size.is_some()
+        {
             data = format!("/proc/{pid}/root{}", data.display()).into();
         }
         Self {

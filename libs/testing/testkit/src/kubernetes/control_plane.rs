@@ -30,13 +30,14 @@ impl Programs {
     pub fn find(controllers: bool) -> Option<Self> {
         let [etcd, api_server, _openssl] =
             programs::find_programs(["etcd", "kube-apiserver", "openssl"])?;
-        let controllers = match controllers {
-            true => Some(programs::find_programs([
+        let controllers = if controllers {
+            Some(programs::find_programs([
                 "kube-controller-manager",
                 "kube-scheduler",
                 "kwok",
-            ])?),
-            false => None,
+            ])?)
+        } else {
+            None
         };
         Some(Self {
             etcd,
@@ -105,16 +106,17 @@ impl ControlPlane {
 
     /// Waits until every post-start hook has finished.
     pub async fn await_api_server(&self, client: &Client) {
-        let probe = || async {
-            let request = axum::http::Request::get("/readyz")
-                .body(Vec::new())
-                .expect("a constant path is a URI");
-            client
-                .request_text(request)
-                .await
-                .map_err(|e| format!("{e:?}"))
-        };
-        self.api_server.await_ready(START_TIMEOUT, probe).await;
+        self.api_server
+            .await_ready(START_TIMEOUT, || async {
+                let request = axum::http::Request::get("/readyz")
+                    .body(Vec::new())
+                    .expect("a constant path is a URI");
+                client
+                    .request_text(request)
+                    .await
+                    .map_err(|e| format!("{e:?}"))
+            })
+            .await;
     }
 
     /// Starts controllers, scheduler and kwok, if wanted.
@@ -194,14 +196,9 @@ impl ControlPlane {
         let all =
             std::fs::read_to_string(workspace().join("libs/testing/testkit/servers/stages.yaml"));
         let all = all.expect("the stages are in the repository");
-        let ends = |stage: &str| {
-            END_STAGES
-                .iter()
-                .any(|name| stage.contains(&format!("metadata: {{name: {name}}}")))
-        };
         let wanted: Vec<&str> = all
             .split("\n---\n")
-            .filter(|stage| ends_pods || !ends(stage))
+            .filter(|stage| ends_pods || !is_end_stage(stage))
             .collect();
         let path = self.folder.join("stages.yaml");
         std::fs::write(&path, wanted.join("\n---\n")).expect("a folder of our own is writable");
@@ -231,14 +228,15 @@ async fn start_etcd(program: &Path, folder: &Path) -> (String, Process) {
     ]);
     command.args(["--initial-cluster", &format!("test={peers}")]);
     let process = Process::start("etcd", command, &folder.join("etcd.log"));
-    let probe = || async {
-        http()
-            .get(format!("{url}/health"))
-            .send()
-            .await
-            .and_then(reqwest::Response::error_for_status)
-    };
-    process.await_ready(START_TIMEOUT, probe).await;
+    process
+        .await_ready(START_TIMEOUT, || async {
+            http()
+                .get(format!("{url}/health"))
+                .send()
+                .await
+                .and_then(reqwest::Response::error_for_status)
+        })
+        .await;
     (url, process)
 }
 
@@ -284,4 +282,10 @@ fn api_server_command(programs: &Programs, pki: &Pki, etcd: &str) -> Command {
         command.arg(flag).arg(pki.file(file));
     }
     command
+}
+
+fn is_end_stage(stage: &str) -> bool {
+    END_STAGES
+        .iter()
+        .any(|name| stage.contains(&format!("metadata: {{name: {name}}}")))
 }

@@ -136,8 +136,10 @@ impl Node {
     /// Checks that the node has one of these roles, which are fields of the response to `hello`.
     pub async fn check_role(&self, roles: &[&str]) -> Result<(), String> {
         let hello = self.run_command(doc! { "hello": 1 }).await?;
-        let has_role = |role: &&str| hello.get_bool(role).unwrap_or(false);
-        if roles.iter().any(has_role) {
+        let has_role = roles
+            .iter()
+            .any(|role| hello.get_bool(role).unwrap_or(false));
+        if has_role {
             Ok(())
         } else {
             Err(hello.to_string())

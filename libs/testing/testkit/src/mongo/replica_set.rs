@@ -20,8 +20,9 @@ impl MongoReplicaSet {
     pub async fn start(members: usize) -> Option<Self> {
         let [mongod] = programs::find_programs(["mongod"])?;
         let folder = Folder::for_server("mongo-set");
-        let start = |_| Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[]);
-        let members: Vec<Node> = (0..members).map(start).collect();
+        let members: Vec<Node> = (0..members)
+            .map(|_| Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[]))
+            .collect();
         form_set(SET_NAME, &members).await;
         for member in &members {
             member.await_role(&["isWritablePrimary", "secondary"]).await;

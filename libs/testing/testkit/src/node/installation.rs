@@ -138,14 +138,15 @@ impl NodeInstallation {
 
     /// Waits until Marea answers, also after a restart.
     pub async fn await_ready(&self) {
-        let probe = || async {
-            http()
-                .get(format!("{}/readyz", self.url))
-                .send()
-                .await?
-                .error_for_status()
-        };
-        self.marea.await_ready(START_TIMEOUT, probe).await;
+        self.marea
+            .await_ready(START_TIMEOUT, || async {
+                http()
+                    .get(format!("{}/readyz", self.url))
+                    .send()
+                    .await?
+                    .error_for_status()
+            })
+            .await;
     }
 
     /// Creates a name for the broker in the cluster's DNS.

@@ -32,21 +32,20 @@ pub fn in_own_network<T: Send>(test: impl AsyncFnOnce() -> Option<T> + Send) -> 
         return None;
     };
     programs::find_programs(["ip", "nft"])?;
-    let run = move || {
-        enter_namespace(&namespace);
-        configure_network();
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .enable_all()
-            .build()
-            .expect("a runtime");
-        runtime.block_on(Box::pin(test()))
-    };
     // With the name of the test, under which it may be reported as skipped.
     let thread = std::thread::Builder::new()
         .name(std::thread::current().name().unwrap_or_default().to_owned());
     std::thread::scope(|scope| {
         thread
-            .spawn_scoped(scope, run)
+            .spawn_scoped(scope, move || {
+                enter_namespace(&namespace);
+                configure_network();
+                let runtime = tokio::runtime::Builder::new_multi_thread()
+                    .enable_all()
+                    .build()
+                    .expect("a runtime");
+                runtime.block_on(Box::pin(test()))
+            })
             .expect("a thread")
             .join()
             .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
@@ -67,9 +66,11 @@ pub(super) fn create_namespace() -> Option<File> {
     let is_inside = BufReader::new(holder.stdout.take()?)
         .read_line(&mut String::new())
         .is_ok_and(|read| read > 0);
-    let namespace = File::open(format!("/proc/{}/ns/net", holder.id()))
-        .ok()
-        .filter(|_| is_inside);
+    let namespace = if is_inside {
+        File::open(format!("/proc/{}/ns/net", holder.id())).ok()
+    } else {
+        None
+    };
     // Closes its input first.
     holder.wait().ok()?;
     namespace

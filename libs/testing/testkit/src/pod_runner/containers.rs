@@ -102,16 +102,11 @@ impl ContainerFiles<'_> {
         let mount = mounts
             .map(|mount| &*mount.mount_path)
             .find(|path| text.starts_with(path));
-        let here = |path: &str| {
-            self.folder
-                .join(path.trim_start_matches('/'))
-                .to_string_lossy()
-                .into_owned()
+        let Some(path) = mount else {
+            return text.to_owned();
         };
-        mount.map_or_else(
-            || text.to_owned(),
-            |path| text.replacen(path, &here(path), 1),
-        )
+        let local_path = self.folder.join(path.trim_start_matches('/'));
+        text.replacen(path, &local_path.to_string_lossy(), 1)
     }
 
     /// Returns the variables of an item of `envFrom`.
@@ -158,8 +153,9 @@ impl ContainerFiles<'_> {
         };
         let data = self.read_secret(client, &reference.name).await?;
         let value = data.and_then(|mut data| data.remove(&reference.key));
-        let missing = || format!("no {} in {}", reference.key, reference.name);
-        check(value.is_some() || reference.optional == Some(true), missing)?;
+        check(value.is_some() || reference.optional == Some(true), || {
+            format!("no {} in {}", reference.key, reference.name)
+        })?;
         Ok(value)
     }
 

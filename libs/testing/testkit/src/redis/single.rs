@@ -44,7 +44,7 @@ impl RedisServer {
         let folder = Folder::for_server("single-redis");
         let port = free_port();
         let files = TlsFiles::create(folder.path());
-        let add_tls = |command: &mut Command| {
+        let server = Self::run(folder, |command| {
             command
                 .args(["--tls-port", &port.to_string(), "--tls-ca-cert-file"])
                 .arg(&files.authority);
@@ -53,8 +53,8 @@ impl RedisServer {
                 .arg(&files.server_certificate)
                 .arg("--tls-key-file")
                 .arg(&files.server_key);
-        };
-        let server = Self::run(folder, add_tls).await?;
+        })
+        .await?;
         Some((server, format!("rediss://localhost:{port}"), files))
     }
 

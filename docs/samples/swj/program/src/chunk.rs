@@ -72,15 +72,15 @@ impl SplitSettings {
     pub fn draw(&self, chunk: u32) -> Count {
         let mut random = StdRng::seed_from_u64(chunk.into());
         let samples = self.count_samples(chunk);
-        let mut inside = || {
+        let mut inside = 0;
+        for _ in 0..samples {
             let x: f64 = random.random();
             let y: f64 = random.random();
-            u64::from(x * x + y * y <= 1.0)
-        };
-        Count {
-            samples,
-            inside: (0..samples).map(|_| inside()).sum(),
+            if x * x + y * y <= 1.0 {
+                inside += 1;
+            }
         }
+        Count { samples, inside }
     }
 }
 

@@ -36,9 +36,8 @@ pub async fn split(settings: &Settings) -> Result<()> {
     let queues = Queues::connect(settings).await?;
     let stored = store.list_results().await?;
     let missing = (0..plan.chunks).filter(|chunk| !stored.contains(chunk));
-    let publish = async |chunk| queues.publish("work", chunk).await;
     stream::iter(missing)
-        .map(publish)
+        .map(async |chunk| queues.publish("work", chunk).await)
         .buffer_unordered(MAX_CONCURRENT_REQUESTS)
         .try_collect::<()>()
         .await?;
@@ -90,14 +89,13 @@ pub async fn join(settings: &Settings) -> Result<()> {
     let store = Store::open(settings)?;
     let queues = Queues::connect(settings).await?;
     let plan = await_results(&store, queues.consume("done").await?).await?;
-    let read = async |chunk| {
-        store
-            .get::<ChunkResult>(&result(chunk))
-            .await?
-            .context("a result is gone")
-    };
     let results: Vec<ChunkResult> = stream::iter(0..plan.chunks)
-        .map(read)
+        .map(async |chunk| {
+            store
+                .get::<ChunkResult>(&result(chunk))
+                .await?
+                .context("a result is gone")
+        })
         .buffered(MAX_CONCURRENT_REQUESTS)
         .try_collect()
         .await?;
@@ -118,7 +116,9 @@ async fn await_results(store: &Store, mut done: Consumer) -> Result<SplitSetting
             Some(plan) => (plan.chunks as usize).saturating_sub(store.list_results().await?.len()),
             None => 1,
         };
-        if let Some(plan) = plan.filter(|_| missing == 0) {
+        if let Some(plan) = plan
+            && missing == 0
+        {
             return Ok(plan);
         }
         // Listing thousands of results takes the store a while, so they are not counted as long as reports arrive.

@@ -116,11 +116,10 @@ async fn start_applier(requests: Arc<AtomicUsize>) -> String {
         requests.fetch_add(1, Ordering::SeqCst);
         let name = &tenant["extra_kinds"][0]["name"];
         let definition = json!({ "name": name, "kind": "Run", "api_versions": ["example.com/v1"] });
-        let answer = match name == "runs.example.com" {
-            true => json!({ "kinds": [definition], "problems": [] }),
-            false => {
-                json!({ "kinds": [], "problems": [Problem::error("kind_not_allowed", "not served")] })
-            }
+        let answer = if name == "runs.example.com" {
+            json!({ "kinds": [definition], "problems": [] })
+        } else {
+            json!({ "kinds": [], "problems": [Problem::error("kind_not_allowed", "not served")] })
         };
         async move { Json(answer) }
     };

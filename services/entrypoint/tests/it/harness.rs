@@ -185,9 +185,10 @@ impl Harness {
                 .expect("tables"),
         );
         let bus = RecordingBus::new(Arc::new(EmbeddedBus::open(database).await.expect("tables")));
-        let access = match options.tokens {
-            true => Access::require_tokens(records.clone(), &Secret::default()),
-            false => Access::allow_local(records.clone(), Tenant::local()),
+        let access = if options.tokens {
+            Access::require_tokens(records.clone(), &Secret::default())
+        } else {
+            Access::allow_local(records.clone(), Tenant::local())
         };
         let mut context = Context::new("entrypoint", bus.clone(), records, states, access);
         context.internal_token = "internal".into();

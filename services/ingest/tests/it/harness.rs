@@ -282,9 +282,10 @@ impl Harness {
             states,
         } = connections;
         let records = options.records.unwrap_or(records);
-        let access = match options.tokens {
-            true => Access::require_tokens(records.clone(), &Secret::default()),
-            false => Access::allow_local(records.clone(), Tenant::local()),
+        let access = if options.tokens {
+            Access::require_tokens(records.clone(), &Secret::default())
+        } else {
+            Access::allow_local(records.clone(), Tenant::local())
         };
         let mut context = Context::new("ingest", bus, records, states, access);
         context.guard.cors_origins = options.cors;

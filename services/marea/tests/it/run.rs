@@ -231,7 +231,9 @@ async fn kill_workers(pods: &PodRunner, run: &JoinHandle<Ran>, random: &mut StdR
             .into_iter()
             .filter(|pod| pod.starts_with("pi-worker"))
             .collect();
-        if let Some(worker) = workers.choose(random).filter(|_| kills < MAX_KILLS) {
+        if let Some(worker) = workers.choose(random)
+            && kills < MAX_KILLS
+        {
             pods.kill(worker);
             kills += 1;
         }

@@ -66,17 +66,18 @@ impl Recorded {
             take_over: false,
             context,
         });
-        self.add_fact(match succeeds {
-            true => FactBody::Applied {
+        self.add_fact(if succeeds {
+            FactBody::Applied {
                 observed_version: 1,
                 objects: vec![],
                 kept: vec![],
                 warnings: vec![],
-            },
-            false => FactBody::Failed {
+            }
+        } else {
+            FactBody::Failed {
                 problems: vec![Problem::error(NOT_READY_IN_TIME, "late")],
                 objects: vec![],
-            },
+            }
         });
     }
 

@@ -258,7 +258,10 @@ fn show_rankings(definition: &Definition, entries: &[LedgerEntry]) -> BTreeMap<S
     ))
     .unwrap();
     let show = |row: &crate::standings::RankingRow| {
-        let value = row.value.as_ref().filter(|_| !row.is_only_listed)?;
+        if row.is_only_listed {
+            return None;
+        }
+        let value = row.value.as_ref()?;
         Some(format!(
             "{} {} {}",
             row.format_place(),

@@ -149,14 +149,13 @@ impl Harness {
                 if dead.fetch_or(last, Ordering::SeqCst) {
                     return Err("the process has crashed".into());
                 }
-                let answer = if last && !after_write {
-                    None
-                } else {
-                    Some(client.send(request).await?)
-                };
-                answer
-                    .filter(|_| !last)
-                    .ok_or_else(|| tower::BoxError::from("the process has crashed"))
+                if last {
+                    if after_write {
+                        client.send(request).await?;
+                    }
+                    return Err("the process has crashed".into());
+                }
+                client.send(request).await.map_err(tower::BoxError::from)
             }
         });
         let engine = Engine::new(Client::new(service, "default"), Limits::default());

@@ -187,9 +187,12 @@ async fn logs_report_skipped_containers() {
 async fn a_node_that_does_not_respond_delays_no_other_log() {
     let harness = Harness::sandbox().await;
     let rendered = apply_running(&harness, 1).await;
-    let session = session_with_faults(&harness, |query| match query.contains("container=side") {
-        true => LogResponse::Missing,
-        false => LogResponse::Complete,
+    let session = session_with_faults(&harness, |query| {
+        if query.contains("container=side") {
+            LogResponse::Missing
+        } else {
+            LogResponse::Complete
+        }
     });
     let read = async {
         session
@@ -232,9 +235,12 @@ async fn read_until(logs: &mut BoxStream<'static, Bytes>, text: &mut String, wan
 async fn logs_are_followed_through_interruptions_and_rollouts_until_the_task_is_deleted() {
     let harness = Harness::sandbox().await;
     let old = apply_running(&harness, 1).await;
-    let session = session_with_faults(&harness, |query| match query.contains("sinceTime") {
-        true => LogResponse::Complete,
-        false => LogResponse::Interrupted,
+    let session = session_with_faults(&harness, |query| {
+        if query.contains("sinceTime") {
+            LogResponse::Complete
+        } else {
+            LogResponse::Interrupted
+        }
     });
     let follow = LogOptions {
         follow: true,

@@ -47,10 +47,11 @@ fn every_scalar_key_and_merge_reads_as_kubectl_reads_it() {
         let yaml = row["yaml"].as_str().unwrap();
         let (documents, problems) = read_text(yaml);
         let refused = problems.iter().any(Problem::is_error);
-        let ours = documents
-            .first()
-            .map(|d| d.root.to_json())
-            .filter(|_| !refused);
+        let ours = if refused {
+            None
+        } else {
+            documents.first().map(|d| d.root.to_json())
+        };
         let theirs = match DIFFERENCES_FROM_KUBECTL.iter().find(|(y, _)| *y == yaml) {
             Some((_, json)) => json.map(|j| serde_json::from_str(j).unwrap()),
             None => row.get("json").cloned(),

@@ -148,10 +148,11 @@ fn render_results(folder: &Path) -> (String, String) {
             .iter()
             .map(|p| p.code.clone())
             .collect::<std::collections::BTreeSet<_>>();
-        distinct
-            .into_iter()
-            .filter(|_| rendered.is_none())
-            .for_each(|code| *codes.entry(code).or_default() += 1);
+        if rendered.is_none() {
+            for code in distinct {
+                *codes.entry(code).or_default() += 1;
+            }
+        }
         writeln!(rows, "{name}\t{verdict}{}", render_reasons(&shown))
             .expect("writing to a string cannot fail");
     }

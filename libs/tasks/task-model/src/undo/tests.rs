@@ -16,17 +16,18 @@ fn end_revision(revision: Revision, command: CommandKind, is_healthy: bool) -> [
         stamps: Default::default(),
         body,
     };
-    let end = match is_healthy {
-        true => FactBody::Applied {
+    let end = if is_healthy {
+        FactBody::Applied {
             observed_version: 1,
             objects: vec![],
             kept: vec![],
             warnings: vec![],
-        },
-        false => FactBody::Failed {
+        }
+    } else {
+        FactBody::Failed {
             problems: vec![],
             objects: vec![],
-        },
+        }
     };
     [
         fact(FactBody::Submitted {

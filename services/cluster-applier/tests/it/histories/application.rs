@@ -321,11 +321,9 @@ impl Application {
                 "database",
                 json!({if fault == Some(Fault::MissingKey) { "HOTS" } else { "HOST" }: "db"}),
             ));
-            all.extend(
-                self.build_hooks(files, fault)
-                    .into_iter()
-                    .filter(|_| files.has_hooks),
-            );
+            if files.has_hooks {
+                all.extend(self.build_hooks(files, fault));
+            }
         }
         all.iter_mut()
             .for_each(|object| object["metadata"]["namespace"] = namespace.into());

@@ -69,12 +69,15 @@ fn read_setting(objects: &Objects, kind: &str, reference: &Value) -> PodView {
     };
     let read = |map: &str, is_encoded: bool| {
         let entries = setting[map].as_object().into_iter().flatten();
-        entries.map(move |(key, value)| match is_encoded {
-            true => (
-                key.clone(),
-                String::from_utf8(STANDARD.decode(text(value)).unwrap()).unwrap(),
-            ),
-            false => (key.clone(), text(value).to_owned()),
+        entries.map(move |(key, value)| {
+            if is_encoded {
+                (
+                    key.clone(),
+                    String::from_utf8(STANDARD.decode(text(value)).unwrap()).unwrap(),
+                )
+            } else {
+                (key.clone(), text(value).to_owned())
+            }
         })
     };
     read("data", kind == "Secret")

@@ -447,7 +447,11 @@ impl Player {
         self.backend.pass_time(Duration::ZERO).await;
         let model = self.backend.model.lock();
         model.check_installation(&rendered, &files, &fresh, &outcome.problems)?;
-        let (earlier_files, earlier_objects) = before.filter(|_| !is_repeat).unwrap_or_default();
+        let (earlier_files, earlier_objects) = if is_repeat {
+            Default::default()
+        } else {
+            before.unwrap_or_default()
+        };
         for (name, earlier) in earlier_files
             .iter()
             .filter(|(name, _)| name.starts_with("Deployment/") || *name == "StatefulSet/db")

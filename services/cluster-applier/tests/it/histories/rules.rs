@@ -357,11 +357,12 @@ impl Model {
             let is_named = warnings
                 .iter()
                 .any(|warning| warning.object == name || warning.message.contains(name));
-            difference
-                .filter(|_| !is_named)
-                .map_or(Ok(()), |difference| {
-                    Err(rule.broken(format!("{name}: {difference}")))
-                })
+            if let Some(difference) = difference
+                && !is_named
+            {
+                return Err(rule.broken(format!("{name}: {difference}")));
+            }
+            Ok(())
         };
         for (name, wanted) in fresh {
             let live = self

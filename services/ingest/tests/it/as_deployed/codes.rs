@@ -79,9 +79,12 @@ pub async fn check_codes(platform: &Platform, codes: usize) {
         platform
             .get_json(tally, "coded/audit")
             .await
-            .and_then(|audit| match audit["settled"] == true {
-                true => Ok(()),
-                false => Err(audit.to_string()),
+            .and_then(|audit| {
+                if audit["settled"] == true {
+                    Ok(())
+                } else {
+                    Err(audit.to_string())
+                }
             })
     };
     until("the audit settles", TIMEOUT, settled).await.unwrap();

@@ -88,20 +88,23 @@ fn draw_act(task: &str, random: &mut StdRng) -> (String, String) {
         "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {task}}}}}"
     )];
     for (part, annotations) in [("a", ""), ("b", ""), ("kept", "marea.dev/on-delete: keep")] {
+        let letter = *["x", "y", "z"].choose(random).expect("there are letters");
         // A number is rejected.
-        let value = ["x", "y", "z"]
-            .choose(random)
-            .filter(|_| random.random_bool(0.95))
-            .unwrap_or(&"1");
+        let value = if random.random_bool(0.95) {
+            letter
+        } else {
+            "1"
+        };
         let metadata = format!("{{name: {task}-{part}, annotations: {{{annotations}}}}}");
         let object = format!(
             "{{apiVersion: v1, kind: ConfigMap, metadata: {metadata}, data: {{v: {value}}}}}"
         );
         objects.extend(random.random_bool(0.5).then_some(object));
     }
-    let words = match random.random_bool(0.3) {
-        true => format!("revert {task} --confirm-prune --wait"),
-        false => format!("apply -f task.yaml --name {task} --no-check --confirm-prune --wait"),
+    let words = if random.random_bool(0.3) {
+        format!("revert {task} --confirm-prune --wait")
+    } else {
+        format!("apply -f task.yaml --name {task} --no-check --confirm-prune --wait")
     };
     (words, objects.join("\n---\n"))
 }

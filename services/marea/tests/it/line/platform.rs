@@ -239,9 +239,10 @@ impl Platform {
                 .get_status(task)
                 .await
                 .map_err(|e| e.to_string())?;
-            match status.desired_revision == revision && states.contains(&status.state) {
-                true => Ok(status),
-                false => Err(format!("{status:#?}")),
+            if status.desired_revision == revision && states.contains(&status.state) {
+                Ok(status)
+            } else {
+                Err(format!("{status:#?}"))
             }
         };
         until(task, within, look)

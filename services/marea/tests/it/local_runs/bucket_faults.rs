@@ -231,17 +231,18 @@ async fn an_object_that_google_would_unpack_arrives_as_it_is_stored() {
     let bytes = packed.len();
     let answer = async move |request: HeaderMap| {
         let stored = [("x-goog-stored-content-encoding", "gzip")];
-        match request
+        if request
             .get("accept-encoding")
             .is_some_and(|accepted| accepted == "gzip")
         {
-            true => Ok((
+            Ok((
                 VERSION_HEADERS,
                 stored,
                 [("content-encoding", "gzip")],
                 packed,
-            )),
-            false => Err((VERSION_HEADERS, stored, "alpha\n")),
+            ))
+        } else {
+            Err((VERSION_HEADERS, stored, "alpha\n"))
         }
     };
     let user = start_store(

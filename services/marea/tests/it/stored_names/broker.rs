@@ -204,12 +204,12 @@ fn collect_message(copy: &Value, names: &mut BTreeSet<String>) {
     let published = &copy["properties"]["headers"];
     let properties = &published["properties"];
     // Requests for registered queues have no type, and are not kept.
-    let Some(kind) = properties["type"]
-        .as_str()
-        .filter(|_| properties["app_id"] != TEST_APP)
-    else {
+    let Some(kind) = properties["type"].as_str() else {
         return;
     };
+    if properties["app_id"] == TEST_APP {
+        return;
+    }
     let (exchange, key) = (
         text(&published["exchange_name"]),
         text(&published["routing_keys"][0]),

@@ -207,11 +207,11 @@ impl Simulation {
                 return;
             };
             marks.clear().expect("cleared");
-            let worker_memory = self
-                .task
-                .spec
-                .find_memory(self.task.size)
-                .filter(|_| self.task.size > 0);
+            let worker_memory = if self.task.size > 0 {
+                self.task.spec.find_memory(self.task.size)
+            } else {
+                None
+            };
             let record = Record {
                 worker_memory: worker_memory.map(str::to_owned),
                 ..record

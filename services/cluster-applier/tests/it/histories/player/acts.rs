@@ -135,11 +135,13 @@ impl Player {
         self.files.has_hooks =
             self.application.origin != Origin::HelmManifest || !self.sent.is_empty();
         self.files.change(change);
-        for edit in self.edits.iter().filter(|_| change == Change::AdoptEdits) {
-            match edit {
-                Edit::SetImage => HOTFIX_IMAGE.clone_into(&mut self.files.image),
-                Edit::AddVariable | Edit::SetVariable => self.files.has_variable = true,
-                Edit::SetMode => HOTFIX_MODE.clone_into(&mut self.files.mode),
+        if change == Change::AdoptEdits {
+            for edit in &self.edits {
+                match edit {
+                    Edit::SetImage => HOTFIX_IMAGE.clone_into(&mut self.files.image),
+                    Edit::AddVariable | Edit::SetVariable => self.files.has_variable = true,
+                    Edit::SetMode => HOTFIX_MODE.clone_into(&mut self.files.mode),
+                }
             }
         }
         let mut manifests =
@@ -304,9 +306,12 @@ impl Player {
             .objects
             .get("Deployment/web")
             .cloned();
-        let Some(web) = web.filter(|_| !self.is_in_progress()) else {
+        let Some(web) = web else {
             return;
         };
+        if self.is_in_progress() {
+            return;
+        }
         let mut container = web["spec"]["template"]["spec"]["containers"][0].clone();
         let position = items(&container["env"]).position(|variable| variable["name"] == VARIABLE);
         let edit = if edit == Edit::SetVariable && position.is_none() {

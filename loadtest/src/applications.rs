@@ -150,6 +150,7 @@ impl Bench {
             .collect();
         let settings =
             Api::<ConfigMap>::namespaced(self.installation.kubernetes.client().await, "default");
+
         let mut seconds = 0.0;
         for version in ["1", "2"] {
             let commands: Result<Vec<_>> = names
@@ -165,11 +166,13 @@ impl Bench {
                 );
                 Ok(())
             });
+
             let began = Instant::now();
             runs.buffer_unordered(CONCURRENCY)
                 .try_collect::<()>()
                 .await?;
             seconds += began.elapsed().as_secs_f64();
+
             let current = settings
                 .list(&ListParams::default().labels(&format!("version=v{version}")))
                 .await?;
@@ -185,6 +188,7 @@ impl Bench {
                 "not every application of {prefix} has version {version}"
             );
         }
+
         Ok(seconds)
     }
 
@@ -195,6 +199,7 @@ impl Bench {
             .replace("{{ .Release.Name }}", name)
             .replace("{{ .Values.version }}", version);
         fs::write(folder.join(&file), objects)?;
+
         let value = format!("--set=version={version}");
         let (program, arguments) = match tool {
             Tool::MareaFiles => (&self.marea, vec!["apply", "-f", &file, "--wait"]),
@@ -208,6 +213,7 @@ impl Bench {
             ),
             Tool::Kubectl => (&self.kubectl, vec!["apply", "-f", &file]),
         };
+
         let mut command = Command::new(program);
         command
             .args(arguments)

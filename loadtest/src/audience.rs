@@ -52,6 +52,7 @@ struct Hall {
 /// Measures `marea up --share`, and ingest and tally with real servers.
 pub async fn measure() -> Result<Vec<Row>> {
     bootstrap::raise_open_files_limit();
+
     let embedded = {
         let shared = SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()));
         let up = Up::start(&["--share", &shared.to_string()]).await?;
@@ -65,12 +66,14 @@ pub async fn measure() -> Result<Vec<Row>> {
         .fill("`marea up --share`")
         .await?
     };
+
     let servers = Servers::start(1).await?;
     let mongo = Mongo::start().await.context("no MongoDB")?;
     let ingest = servers.start_ingest().await?;
     let mut variables = servers.variables();
     variables.push(("MAREA_MONGO", mongo.url("marea")));
     let tally = start_service("tally", &variables, servers.folder.path()).await?;
+
     let [forms, receipts] =
         [&ingest.url, &tally.url].map(|url| url.trim_start_matches("http://").parse());
     let organizer = Client::new(&ingest.url, None)?;
@@ -102,6 +105,7 @@ impl Hall {
                 PutContestOptions::default(),
             )
             .await?;
+
         let cpu = CpuTime::now();
         let start = Instant::now();
         let forms = self.forms;
@@ -120,6 +124,7 @@ impl Hall {
             .collect::<Result<Vec<_>>>()?;
         let cpu = CpuTime::now().since(&cpu).per(PHONES.into());
         let (mut received, mut counted): (Vec<f64>, Vec<f64>) = times.into_iter().unzip();
+
         until("each vote counts once", COUNT_TIMEOUT, || async {
             let totals = self.reader.standings("hall", &[]).await?.totals;
             ensure!(
@@ -130,6 +135,7 @@ impl Hall {
         })
         .await
         .map_err(|why| anyhow!(why))?;
+
         let p50 = percentile(&mut received, 50.0);
         let p99 = percentile(&mut received, 99.0);
         let shown = percentile(&mut counted, 99.0);
@@ -163,6 +169,7 @@ async fn use_phone(
         .send(Method::GET, "/vote/hall", String::new())
         .await?
         .1;
+
     let answers = format!(
         "_n={}&choice=song{}",
         find_attribute(&form, "name=\"_n\" value")?,
@@ -171,6 +178,7 @@ async fn use_phone(
     let (status, page) = connection.send(Method::POST, "/vote/hall", answers).await?;
     ensure!(status == 202, "a vote was answered with {status}");
     let received = due.elapsed();
+
     let receipt = find_attribute(&page, "data-next")?;
     if receipts != forms {
         connection = Connection::open(own, receipts).await?;
@@ -189,6 +197,7 @@ async fn use_phone(
             ));
         }
     }
+
     bail!("{receipt} does not say that the vote counts")
 }
 
@@ -227,12 +236,14 @@ impl Connection {
             .uri(path)
             .header("host", "127.0.0.1")
             .header("cookie", &self.cookie);
+
         self.sender.ready().await?;
         let (head, body) = self
             .sender
             .send_request(request.body(Full::from(body))?)
             .await?
             .into_parts();
+
         if let Some(cookie) = head.headers.get("set-cookie") {
             cookie
                 .to_str()?
@@ -241,6 +252,7 @@ impl Connection {
                 .unwrap_or_default()
                 .clone_into(&mut self.cookie);
         }
+
         Ok((
             head.status.as_u16(),
             String::from_utf8(body.collect().await?.to_bytes().into())?,

@@ -25,9 +25,11 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     let servers = Servers::start(1).await?;
     let ingest = servers.start_ingest().await?;
     let pid = ingest.process.pid().context("ingest ended")?;
+
     let list = servers.folder.path().join("votes.ndjson");
     let ballots = ballots(BALLOTS_PER_REQUEST);
     write(&list, &ballots)?;
+
     let before = Cores::now(pid);
     let run = wrk::Run {
         script: "lines.lua",
@@ -44,6 +46,7 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
         &cores,
         load.p99 as f64 / 1e3,
     );
+
     let before = Cores::now(pid);
     let streamed = run_streams(&ingest.url, &ballots, seconds).await?;
     let cores = Cores::now(pid).per_thousand(before, streamed.accepted);
@@ -53,6 +56,7 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
         &cores,
         streamed.p99,
     );
+
     let memory = memory("ingest under NDJSON and streams".into(), pid)?;
     Ok(vec![lines, grpc, memory])
 }
@@ -111,6 +115,7 @@ async fn run_stream(url: &str, message: &CastRequest, until: Instant) -> Result<
         .cast_stream(messages)
         .await?
         .into_inner();
+
     let mut accepted = 0;
     let mut millis = vec![];
     let mut last = Instant::now();
@@ -124,6 +129,7 @@ async fn run_stream(url: &str, message: &CastRequest, until: Instant) -> Result<
         millis.push(last.elapsed().as_secs_f64() * 1e3);
         last = Instant::now();
     }
+
     Ok(StreamReplies { accepted, millis })
 }
 

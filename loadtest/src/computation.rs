@@ -52,11 +52,13 @@ pub async fn measure() -> Result<Vec<Row>> {
         &[(IMAGE, binary("swj")?)],
     )
     .await;
+
     let ours = run_task(&installation).await?;
     let variables = pods
         .variables(&format!("{TASK}-worker"))
         .context("the task has no worker")?;
     pods.stop().await;
+
     let bare = run_by_hand(&installation.rabbit, variables).await?;
     let folder = s3.data().join(TASK_BUCKET).join(format!(
         "marea-{}",
@@ -65,6 +67,7 @@ pub async fn measure() -> Result<Vec<Row>> {
     let [picture, same_picture] =
         [folder.clone(), folder.join(BY_HAND)].map(|folder| fs::read(folder.join("result.png")));
     ensure!(picture? == same_picture?, "the results differ");
+
     Ok(vec![Row {
         what: format!("`marea run --wait`, {CHUNKS} chunks on {WORKERS} workers, real servers"),
         ours: format!("{ours:.1} s"),
@@ -96,6 +99,7 @@ async fn run_task(installation: &TaskInstallation) -> Result<f64> {
         .args(["--wait", "--timeout=15m"])
         .env("MAREA_SERVER", &installation.gateway.url)
         .kill_on_drop(true);
+
     let before = CpuTime::now();
     let began = Instant::now();
     let output = command.output().await?;
@@ -104,6 +108,7 @@ async fn run_task(installation: &TaskInstallation) -> Result<f64> {
         "marea run: {}",
         String::from_utf8_lossy(&output.stderr)
     );
+
     let seconds = print_run("marea run", began, &before);
     // Shows when each object was ready.
     eprint!("{}", String::from_utf8_lossy(&output.stdout));
@@ -120,11 +125,13 @@ async fn run_by_hand(rabbit: &RabbitMq, mut variables: BTreeMap<String, String>)
         .get_mut("STORAGE_URL")
         .context("the task has no folder")?;
     *folder = format!("{folder}/{BY_HAND}");
+
     let start = |role: &str, name: &str| {
         let mut command = Command::new(&program);
         command.arg(role).env_clear().envs(&variables);
         Process::start(name, command, &logs.path().join(name))
     };
+
     let before = CpuTime::now();
     let began = Instant::now();
     let _workers: Vec<Process> = (0..WORKERS)
@@ -139,6 +146,7 @@ async fn run_by_hand(rabbit: &RabbitMq, mut variables: BTreeMap<String, String>)
             process.tail()
         );
     }
+
     Ok(print_run("by hand", began, &before))
 }
 

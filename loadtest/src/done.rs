@@ -45,6 +45,7 @@ pub async fn in_up() -> Result<Vec<Row>> {
 /// Measures tasks of five ConfigMaps, and the sample task, on a real API server.
 pub async fn on_the_api_server() -> Result<Vec<Row>> {
     let installation = TaskInstallation::start().await?;
+
     let before = CpuTime::now();
     let mut ours = time_tasks(&installation.client).await?;
     eprintln!(
@@ -53,6 +54,7 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
     );
     let mut bare =
         cluster::five_applies(&installation.kubernetes.client().await, TASKS, WARM_UP).await?;
+
     let p50 = percentile(&mut ours, 50.0);
     let bare = percentile(&mut bare, 50.0);
     let passive = Row {
@@ -63,6 +65,7 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
         goal: "p50 ≤ 50 ms and ≤ 4×",
         met: p50 <= 50.0 && p50 <= 4.0 * bare,
     };
+
     let mut ours = vec![];
     let mut bare = vec![];
     let files = sample_files()?;
@@ -70,6 +73,7 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
         ours.push(time_task(&installation.client, files.clone()).await?);
         bare.push(cluster::apply_and_watch(&installation.kubernetes.client().await, &files).await?);
     }
+
     let ours = percentile(&mut ours, 50.0);
     let bare = percentile(&mut bare, 50.0);
     Ok(vec![
@@ -94,6 +98,7 @@ async fn time_tasks(client: &Client) -> Result<Vec<f64>> {
             )
         });
         let content = objects.collect::<Vec<_>>().join("---\n");
+
         let taken = time_task(
             client,
             vec![SourceFile {
@@ -106,6 +111,7 @@ async fn time_tasks(client: &Client) -> Result<Vec<f64>> {
             millis.push(taken);
         }
     }
+
     Ok(millis)
 }
 
@@ -152,6 +158,7 @@ async fn wait_for_state(client: &Client, id: &str, wanted: State) -> Result<()> 
 fn sample_files() -> Result<Vec<SourceFile>> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/samples/swj");
     let mut files = vec![];
+
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
         if path.extension().is_some_and(|e| e == "yaml") {
@@ -168,5 +175,6 @@ fn sample_files() -> Result<Vec<SourceFile>> {
             });
         }
     }
+
     Ok(files)
 }

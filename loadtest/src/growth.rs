@@ -108,6 +108,7 @@ impl<D: GrowingData> Growth<D> {
     async fn add_items(&mut self, count: usize) -> Result<Vec<Figure>> {
         let before = self.server.up.seconds();
         let began = Instant::now();
+
         let mut left = count;
         let mut accepting = Duration::ZERO;
         while left > 0 {
@@ -120,6 +121,7 @@ impl<D: GrowingData> Growth<D> {
         }
         let elapsed = began.elapsed();
         let spent = self.server.up.seconds() - before;
+
         let rate = |time: Duration| count as f64 / time.as_secs_f64();
         Ok(vec![
             Figure::new("accepted", rate(accepting), "/s"),
@@ -136,6 +138,7 @@ impl<D: GrowingData> Growth<D> {
     async fn measure_server(&mut self, mut figures: Vec<Figure>) -> Result<Vec<Figure>> {
         tokio::time::sleep(QUIET_AFTER).await;
         self.server.load_folder()?;
+
         for (what, addresses) in self.data.list_reads(&self.server.up.url) {
             let mut millis = time_reads(&addresses).await?;
             for p in [50.0, 99.0] {
@@ -146,6 +149,7 @@ impl<D: GrowingData> Growth<D> {
                 ));
             }
         }
+
         figures.push(Figure::new(
             "resident memory",
             self.server.up.memory()?,
@@ -157,6 +161,7 @@ impl<D: GrowingData> Growth<D> {
             self.server.measure_folder()?,
             " MiB",
         ));
+
         let began = Instant::now();
         self.server.start_again().await?;
         self.data.wait_until_processed(&self.server.up.url).await?;
@@ -165,6 +170,7 @@ impl<D: GrowingData> Growth<D> {
             began.elapsed().as_secs_f64(),
             " s",
         ));
+
         // The table is printed only at the end, which may be hours later.
         eprintln!("growth: {}", describe_figures(&figures));
         Ok(figures)

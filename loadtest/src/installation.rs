@@ -66,6 +66,7 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
         "no stand-in images: {}",
         String::from_utf8_lossy(&built.stderr)
     );
+
     let compared = Compared::measure(rounds, async |build: &Build| {
         tokio::task::block_in_place(|| {
             in_own_network(async || {
@@ -76,6 +77,7 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
         .context("this machine cannot start the node")?
     })
     .await?;
+
     let [ours, baseline] = compared.find_medians(|installed| installed.through_front.rate);
     let compare = |service: &str, ours: &Throughput, baseline: &Throughput| Row {
         what: format!(
@@ -95,6 +97,7 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
         goal: "≤ 1",
         met: ours.memory <= baseline.memory,
     };
+
     Ok(vec![
         compare("votes", &ours.direct, &baseline.direct),
         compare("front", &ours.through_front, &baseline.through_front),
@@ -174,6 +177,7 @@ fn collect_programs(build: &Build, parent: &Path) -> Result<PathBuf> {
 /// Votes for some seconds, and waits until every accepted vote is counted.
 async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<Throughput> {
     let before = await_counted(client, 0).await?;
+
     let cpu = CpuTime::now();
     let began = Instant::now();
     let run = wrk::Run {
@@ -189,6 +193,7 @@ async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<T
         load.failed,
         load.requests
     );
+
     let wanted = before + load.requests;
     until("the standings", COUNT_TIMEOUT, || async {
         tokio::time::sleep(COUNT_INTERVAL).await;
@@ -200,12 +205,14 @@ async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<T
     .map_err(|why| anyhow!(why))?;
     let rate = load.requests as f64 / began.elapsed().as_secs_f64();
     let cpu = CpuTime::now().since(&cpu).per(load.requests as f64 / 1e3);
+
     // wrk does not wait for the last request of each connection.
     let counted = await_counted(client, wanted).await?;
     ensure!(
         counted <= wanted + u64::from(CONNECTIONS),
         "{counted} are counted, but only {wanted} were accepted"
     );
+
     let accepted = load.rate();
     let p50 = load.p50 as f64 / 1e3;
     let p99 = load.p99 as f64 / 1e3;

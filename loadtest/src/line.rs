@@ -70,6 +70,7 @@ impl TaskInstallation {
         let rabbit = RabbitMq::start(1).await.context("no RabbitMQ")?;
         let redis = RedisCluster::start().await.context("no Redis")?;
         let kubernetes = Kubernetes::start(options).await.context("no Kubernetes")?;
+
         let mut variables = vec![
             ("MAREA_AMQP", rabbit.url(0)),
             ("MAREA_REDIS", redis.url()),
@@ -84,6 +85,7 @@ impl TaskInstallation {
                 "0123456789abcdef0123456789abcdef".to_owned(),
             ),
         ];
+
         // Simulated containers do not crash, so the time for which they would have to stay up is not measured.
         let mut logins = vec![
             (
@@ -96,6 +98,7 @@ impl TaskInstallation {
             variables.extend(list_task_addresses(&rabbit, s3));
             logins.extend(list_task_logins(&rabbit, s3));
         }
+
         let with_cluster = [variables.clone(), logins].concat();
         let applier = start_program(build, "cluster-applier", &with_cluster, folder.path()).await?;
         let manager = start_program(build, "yaml-manager", &variables, folder.path()).await?;
@@ -107,6 +110,7 @@ impl TaskInstallation {
         let entrypoint = start_program(build, "entrypoint", &with_applier, folder.path()).await?;
         let status_worker =
             start_program(build, "status-worker", &variables, folder.path()).await?;
+
         let routes = [
             ("/status", vec![status_worker.url]),
             ("/", vec![entrypoint.url]),
@@ -181,6 +185,7 @@ struct TaskRun {
 pub async fn measure(count: usize, rounds: usize) -> Result<Vec<Row>> {
     let compared =
         Compared::measure(rounds, async |build| measure_build(build, count).await).await?;
+
     let [median, _] = compared.find_medians(|round| round.runs[0].rate);
     let ours = median.runs[0].rate;
     let bare = median.bare_rate;
@@ -192,6 +197,7 @@ pub async fn measure(count: usize, rounds: usize) -> Result<Vec<Row>> {
         goal: "≥ 200/s and ≥ 0.75",
         met: ours >= 200.0 && ours >= 0.75 * bare,
     }];
+
     for (index, tenant) in ["no limit", "`max_tasks`"].into_iter().enumerate() {
         let [ours, baseline] = compared
             .find_medians(|round| round.runs[index].cpu.total())
@@ -206,6 +212,7 @@ pub async fn measure(count: usize, rounds: usize) -> Result<Vec<Row>> {
             met: ratio <= 1.0,
         });
     }
+
     Ok(rows)
 }
 
@@ -213,6 +220,7 @@ async fn measure_build(build: &Build, count: usize) -> Result<Round> {
     let installation =
         TaskInstallation::start_with(build, KubernetesOptions::default(), None).await?;
     let limited = create_limited_tenant(&installation, 2 * count).await?;
+
     let measure_tenant = async |client: &Client| {
         run_tasks(client, "warm", count / 10).await?;
         let before = CpuTime::now();
@@ -224,6 +232,7 @@ async fn measure_build(build: &Build, count: usize) -> Result<Round> {
             cpu: cpu.without(&OTHER_PROGRAMS),
         })
     };
+
     let runs = [
         measure_tenant(&installation.client).await?,
         measure_tenant(&limited).await?,
@@ -241,6 +250,7 @@ async fn create_limited_tenant(
     Api::all(installation.kubernetes.client().await)
         .create(&PostParams::default(), &namespace)
         .await?;
+
     let admin = &installation.client;
     let tenant: Tenant = serde_json::from_value(
         json!({"name": "limited", "namespaces": ["limited"], "max_tasks": max_tasks}),
@@ -249,6 +259,7 @@ async fn create_limited_tenant(
         .put_tenant(&tenant, false)
         .await
         .context("no tenant")?;
+
     let scopes = [Scope::Read, Scope::Write].into();
     let request = TokenRequest {
         tenant: tenant.name,
@@ -284,8 +295,10 @@ async fn run_tasks(client: &Client, prefix: &str, count: usize) -> Result<f64> {
             .id;
         anyhow::Ok(id.to_string())
     });
+
     let posts = stream::iter(submissions).buffer_unordered(CONCURRENT_POSTS);
     let ids: Vec<String> = posts.try_collect().await?;
+
     for id in &ids {
         let mut version = 0;
         loop {
@@ -303,5 +316,6 @@ async fn run_tasks(client: &Client, prefix: &str, count: usize) -> Result<f64> {
             );
         }
     }
+
     Ok(count as f64 / began.elapsed().as_secs_f64())
 }

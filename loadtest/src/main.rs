@@ -210,6 +210,7 @@ async fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     bootstrap::install_tls();
+
     let mut rows = vec![];
     let mut failed = false;
     for scenario in Scenario::value_variants() {
@@ -221,6 +222,7 @@ async fn main() -> ExitCode {
         if !wanted {
             continue;
         }
+
         match Box::pin(measure(*scenario, &cli)).await {
             Ok(measured) => rows.extend(measured),
             Err(error) => {
@@ -234,6 +236,7 @@ async fn main() -> ExitCode {
             }
         }
     }
+
     println!("{}", report::markdown(&rows));
     if failed {
         ExitCode::FAILURE

@@ -43,6 +43,7 @@ struct RunUsage {
 pub async fn measure() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
+
     let mut ours = vec![];
     let mut unobserved = vec![];
     let mut xargs = vec![];
@@ -59,11 +60,13 @@ pub async fn measure() -> Result<Vec<Row>> {
         );
         xargs.push(run_peer(folder, "xargs", &["-P", "2", "-n", "1"]).await?);
     }
+
     let ours = percentile(&mut ours, 50.0);
     let xargs = percentile(&mut xargs, 50.0);
     let unobserved = percentile(&mut unobserved, 50.0);
     let what =
         format!("`marea run`, {PIECES} pieces of `/bin/echo` on 2 workers, median of {ROUNDS}");
+
     let (parallel, ratio) = if has_parallel().await {
         let seconds = run_peer(folder, "parallel", &["-j2", "--joblog", "joblog"]).await?;
         (
@@ -73,6 +76,7 @@ pub async fn measure() -> Result<Vec<Row>> {
     } else {
         ("not installed".into(), NO_GOAL.into())
     };
+
     Ok(vec![
         Row {
             what: what.clone(),
@@ -161,6 +165,7 @@ async fn run_marea_with(
         .stdout(Stdio::piped())
         .stderr(File::create(&log)?)
         .kill_on_drop(true);
+
     let began = Instant::now();
     let mut child = command.spawn()?;
     let pid = child.id().context("marea has no process id")?;
@@ -168,6 +173,7 @@ async fn run_marea_with(
         .stdout
         .take()
         .context("marea has no standard output")?;
+
     let mut copying = Box::pin(tokio::io::copy(&mut stdout, output));
     let mut megabytes = 0.0;
     let output_bytes = loop {
@@ -176,6 +182,7 @@ async fn run_marea_with(
             break copied?;
         }
     };
+
     let status = child.wait().await?;
     let seconds = began.elapsed().as_secs_f64();
     ensure!(
@@ -211,6 +218,7 @@ async fn run_peer(folder: &Path, program: &str, options: &[&str]) -> Result<f64>
     let input = folder.join("numbers");
     let output = folder.join("output");
     fs::write(&input, list_numbers(PIECES))?;
+
     let mut command = Command::new(program);
     command
         .args(options)
@@ -222,6 +230,7 @@ async fn run_peer(folder: &Path, program: &str, options: &[&str]) -> Result<f64>
     command
         .stdin(File::open(&input)?)
         .stdout(File::options().append(true).open(&output)?);
+
     let began = Instant::now();
     let status = command
         .status()
@@ -229,6 +238,7 @@ async fn run_peer(folder: &Path, program: &str, options: &[&str]) -> Result<f64>
         .with_context(|| format!("cannot start {program}"))?;
     let seconds = began.elapsed().as_secs_f64();
     ensure!(status.success(), "{program} ended with {status}");
+
     let printed = fs::read_to_string(&output)?;
     let mut numbers = printed
         .lines()
@@ -239,5 +249,6 @@ async fn run_peer(folder: &Path, program: &str, options: &[&str]) -> Result<f64>
         numbers.into_iter().eq(1..=PIECES),
         "{program} did not print each number once"
     );
+
     Ok(seconds)
 }

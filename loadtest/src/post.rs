@@ -37,6 +37,7 @@ pub async fn in_up(seconds: u32) -> Result<Vec<Row>> {
         load.micros_each(up.seconds() - before)
     );
     drop(up);
+
     let time = Duration::from_secs(seconds.into());
     let bare = bare::inserts(
         &folder.path().join("bare"),
@@ -45,6 +46,7 @@ pub async fn in_up(seconds: u32) -> Result<Vec<Row>> {
         time,
     )
     .await?;
+
     Ok(vec![result_row(
         "POST /yaml accepted, `marea up`, durable",
         load,
@@ -83,12 +85,14 @@ impl Servers {
         let load = self
             .run_entrypoint("folder", &url, &options, seconds)
             .await?;
+
         let blobs = ObjectBlobs::open(&url, &options)?;
         let bus = RabbitMqBus::connect(Config::new(self.rabbit.url(0))).await?;
         let time = Duration::from_secs(seconds.into());
         let bare =
             bare::records_and_messages(&blobs, &bus, BODY.as_bytes(), CONNECTIONS as usize, time)
                 .await?;
+
         let what = "POST /yaml accepted, one RabbitMQ node, records in a folder";
         Ok(result_row(
             what,
@@ -142,6 +146,7 @@ impl Servers {
             ),
         ];
         let entrypoint = start_service("entrypoint", &variables, self.folder.path()).await?;
+
         let before = CpuTime::now();
         let load = run_load(&entrypoint.url, self.folder.path(), seconds).await?;
         eprintln!(
@@ -210,6 +215,7 @@ fn result_row(
     } else {
         String::new()
     };
+
     Row {
         what: what.to_owned(),
         ours: format!(

@@ -55,12 +55,14 @@ fn describe_machine() -> String {
             .map(|(_, v)| v.trim().to_owned())
             .unwrap_or_default()
     };
+
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let memory: u64 = field(&read("/proc/meminfo"), "MemTotal")
         .trim_end_matches(" kB")
         .parse()
         .unwrap_or(0);
     let kernel = read("/proc/sys/kernel/osrelease");
+
     format!(
         "Machine: {}, {cores} cores shared by the servers, the load and Marea, {} GiB, Linux {}; {}.",
         field(&read("/proc/cpuinfo"), "model name"),

@@ -63,6 +63,7 @@ pub async fn measure(only: &[String]) -> Result<()> {
             .iter()
             .any(|service| only.is_empty() || only.iter().any(|name| name == service))
     });
+
     for load in wanted_loads {
         eprintln!("scaling: load on {}: {load}", load.services.join(", "));
         driven.extend(
@@ -71,6 +72,7 @@ pub async fn measure(only: &[String]) -> Result<()> {
                 .with_context(|| load.services.join(", "))?,
         );
         eprintln!("{}", drive::markdown(&driven));
+
         for service in load
             .services
             .iter()
@@ -89,8 +91,10 @@ pub async fn measure(only: &[String]) -> Result<()> {
                 .await?;
         }
     }
+
     let vanished = measure_gaps(&cluster, &gaps).await?;
     eprintln!("scaling: {vanished:?}");
+
     until("one pod of each service", SCALE_DOWN_TIMEOUT, || async {
         cluster
             .observer
@@ -100,6 +104,7 @@ pub async fn measure(only: &[String]) -> Result<()> {
     })
     .await
     .map_err(anyhow::Error::msg)?;
+
     let samples = cluster.observer.samples();
     driven
         .iter_mut()
@@ -113,6 +118,7 @@ pub async fn measure(only: &[String]) -> Result<()> {
         write("scaling.json", &serde_json::to_string(&report)?)?;
         plot::replicas("scaling.svg", &report.samples)?;
     }
+
     println!("{}", drive::markdown(&report.driven));
     for gap in &report.vanished {
         let GapResult {
@@ -127,6 +133,7 @@ pub async fn measure(only: &[String]) -> Result<()> {
              ({condition})"
         );
     }
+
     let keep_replicas = report
         .vanished
         .iter()

@@ -26,6 +26,7 @@ pub async fn measure() -> Result<Vec<Row>> {
             memory = up.memory()?;
         }
     }
+
     let median = percentile(&mut seconds[1..], 50.0);
     Ok(vec![
         Row {

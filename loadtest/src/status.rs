@@ -35,6 +35,7 @@ pub async fn measure(count: usize, seconds: u32) -> Result<Vec<Row>> {
     let ids = store_tasks(&folder.path().join("data"), count).await?;
     let list = folder.path().join("ids");
     std::fs::write(&list, &ids)?;
+
     let up = Up::start_on(folder.path(), &[]).await?;
     let cold = run(&up, "status.lua", &list, seconds).await?;
     let empty = run(&up, "livez.lua", &list, seconds).await?;
@@ -45,6 +46,7 @@ pub async fn measure(count: usize, seconds: u32) -> Result<Vec<Row>> {
         "status: {:.0} MiB of memory after reading {count} statuses",
         up.memory()?
     );
+
     let what = format!("GET /status of random ones among {count} tasks, `marea up`");
     Ok(vec![
         Row {
@@ -142,6 +144,7 @@ fn finished_task(task: TaskId) -> Vec<Fact> {
         stamps: Default::default(),
         body,
     };
+
     vec![
         fact(FactBody::Submitted {
             command: CommandKind::Apply,

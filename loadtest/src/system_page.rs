@@ -30,6 +30,7 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     let list = folder.path().join("ballots");
     contest::write(&list, &ballots(VOTES))?;
     measure_rate(&up, &list, 0, seconds).await?;
+
     let mut with = vec![];
     let mut without = vec![];
     let mut ratios = vec![];
@@ -47,8 +48,10 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
         ratios.push(with[pair] / without[pair]);
     }
     let ratio = percentile(&mut ratios, 50.0);
+
     let idle = measure_idle_cores(&up, 0).await?;
     let viewed = measure_idle_cores(&up, PAGES).await?;
+
     Ok(vec![Row {
         what: format!(
             "single votes in `marea up` with {PAGES} open pages /system, median of {PAIRS} pairs"
@@ -106,6 +109,7 @@ async fn with_open_pages<T>(up: &Up, pages: u32, work: impl Future<Output = T>) 
 async fn follow_page(url: String, mut pause: Duration) -> Result<()> {
     let client = http();
     let url = format!("{url}/changes/system");
+
     loop {
         tokio::time::sleep(pause).await;
         let response = client
@@ -114,6 +118,7 @@ async fn follow_page(url: String, mut pause: Duration) -> Result<()> {
             .send()
             .await?
             .error_for_status()?;
+
         let millis = response
             .headers()
             .get("x-marea-pause")

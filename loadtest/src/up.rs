@@ -57,12 +57,14 @@ impl Up {
             .args(["up", "--listen", "127.0.0.1:0", "--data"])
             .arg(folder.join("data"));
         command.arg("--ready-file").arg(&ready).args(arguments);
+
         let began = Instant::now();
         let process = Process::start("marea up", command, &folder.join("marea.log"));
         while !ready.exists() && began.elapsed() < START_TIMEOUT {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         let started_in = began.elapsed();
+
         let url = std::fs::read_to_string(&ready)?
             .lines()
             .next()
@@ -74,6 +76,7 @@ impl Up {
             "marea up did not become ready: {}",
             process.tail()
         );
+
         let url = if url.starts_with("http") {
             url
         } else {

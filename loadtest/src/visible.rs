@@ -63,8 +63,10 @@ async fn measure_highest_rate(seconds: u32) -> Result<Row> {
     let folder = tempfile::tempdir()?;
     let list = folder.path().join("ballots");
     contest::write(&list, &ballots(VOTES))?;
+
     let marks = Arc::new(MarkedVotes::default());
     let following = tokio::spawn(follow_standings(up.url.clone(), marks.clone()));
+
     let before = up.seconds();
     let run = wrk::Run {
         script: "votes.lua",
@@ -75,8 +77,10 @@ async fn measure_highest_rate(seconds: u32) -> Result<Row> {
     let casting = marks.cast(&up.url, Duration::from_secs(seconds.into()));
     let (load, ()) = tokio::try_join!(wrk::run(&up.url, &run), casting)?;
     let cores = load.micros_each(up.seconds() - before);
+
     marks.wait_until_shown(&following).await?;
     following.abort();
+
     let mut millis = std::mem::take(&mut *marks.millis.lock().await);
     let p50 = percentile(&mut millis, 50.0);
     let p99 = percentile(&mut millis, 99.0);
@@ -103,6 +107,7 @@ async fn measure_load(rate: f64, followers: usize, seconds: u32) -> Result<Vec<R
         connections: CONNECTIONS,
         seconds,
     };
+
     let following = tokio::spawn(follow_standings(up.url.clone(), marks.clone()));
     let received = Arc::new(AtomicUsize::new(0));
     let mut crowd = JoinSet::new();
@@ -115,18 +120,21 @@ async fn measure_load(rate: f64, followers: usize, seconds: u32) -> Result<Vec<R
         );
         tokio::time::sleep(MARK_INTERVAL).await;
     }
+
     let before = up.seconds();
     let already = received.load(Ordering::Relaxed);
     let casting = marks.cast(&up.url, Duration::from_secs(pace.seconds.into()));
     let (load, ()) = tokio::try_join!(paced::run(&up.url, &votes, pace), casting)?;
     let spent = up.seconds() - before;
     let received = received.load(Ordering::Relaxed) - already;
+
     marks.wait_until_shown(&following).await?;
     following.abort();
     ensure!(
         crowd.try_join_next().is_none(),
         "a stream of standings ended"
     );
+
     let millis = std::mem::take(&mut *marks.millis.lock().await);
     let seconds = f64::from(seconds);
     let crowd = match followers {
@@ -137,6 +145,7 @@ async fn measure_load(rate: f64, followers: usize, seconds: u32) -> Result<Vec<R
             received as f64 / seconds
         ),
     };
+
     let rows = vec![result_row(
         &load,
         rate,
@@ -144,6 +153,7 @@ async fn measure_load(rate: f64, followers: usize, seconds: u32) -> Result<Vec<R
         millis,
         spent * 1e6 / (rate * seconds),
     )];
+
     let memory = memory(
         format!("`marea up`, all services, under that load{crowd}"),
         up.process.pid().context("it ended")?,
@@ -173,6 +183,7 @@ fn result_row(
         failed,
         ..
     } = load;
+
     Row {
         what: format!(
             "cast → visible in standings, `marea up`, durable, at {rate:.0} votes/s{crowd}"

@@ -50,23 +50,27 @@ pub async fn measure(nodes: usize, seconds: u32) -> Result<Vec<Row>> {
     let servers = Servers::start(nodes).await?;
     let ingest = servers.start_ingest().await?;
     let ours = Server::of("ingest", &ingest.process, ingest.url.clone())?;
+
     let started = start_peers(&servers.rabbit.url(0), servers.folder.path()).await?;
     let peers = started
         .iter()
         .map(|peer| Server::of(peer.name, &peer.process, peer.url.clone()));
     let peers = peers.collect::<Result<Vec<_>>>()?;
+
     let hello = MinimalServer::start().await?;
     let bare = Server {
         name: "hyper alone",
         url: hello.url.clone(),
         pid: std::process::id(),
     };
+
     let list = servers.folder.path().join("votes.ndjson");
     let votes = ballots(VOTES);
     write(&list, &votes)?;
     run_each(&peers, &list, MIN_GOAL_CONNECTIONS, WARM_UP_SECONDS).await?;
     ours.run(&list, MIN_GOAL_CONNECTIONS, WARM_UP_SECONDS)
         .await?;
+
     let mut rows = vec![];
     let mut peers_maximum = 0.0_f64;
     for connections in CONNECTIONS {
@@ -80,10 +84,12 @@ pub async fn measure(nodes: usize, seconds: u32) -> Result<Vec<Row>> {
         let bare = bare.run(&list, connections, seconds).await?;
         rows.push(result_row(nodes, connections, &own, &theirs, &bare));
     }
+
     if !peers.is_empty() {
         empty_queues(&started, &servers.rabbit).await?;
         rows.push(measure_open_loop(&ours, &peers, &votes, peers_maximum / 2.0, seconds).await?);
     }
+
     rows.push(memory(
         format!("ingest under that load, {nodes} broker node(s)"),
         ours.pid,
@@ -173,6 +179,7 @@ fn result_row(
             ours.load.p99 as f64 / other.load.p99 as f64,
         )
     };
+
     let others = || peers.iter().chain([bare]);
     let results: Vec<_> = others()
         .map(|other| format!("{}: {}", other.server, other.text()))
@@ -181,6 +188,7 @@ fn result_row(
         let (rate, p99) = ratios(other);
         format!("{} {rate:.2}, p99 {p99:.2}", other.server)
     });
+
     Row {
         what: format!("POST /votes of one vote, {nodes} broker node(s), {connections} connections"),
         ours: ours.text(),
@@ -209,6 +217,7 @@ async fn measure_open_loop(
         connections: OPEN_LOOP_CONNECTIONS,
         seconds: seconds.max(3),
     };
+
     let mut own = vec![];
     let mut theirs = vec![vec![]; peers.len()];
     for _ in 0..OPEN_LOOP_ROUNDS {
@@ -217,6 +226,7 @@ async fn measure_open_loop(
         }
         own.push(paced::run(&ours.url, votes, pace).await?);
     }
+
     let p99 = median(&own, |round| round.p99);
     let failed: usize = own.iter().map(|round| round.failed).sum();
     let compared = || peers.iter().zip(&theirs);
@@ -224,6 +234,7 @@ async fn measure_open_loop(
         compared().map(|(peer, rounds)| format!("{}: {}", peer.name, describe_rounds(rounds)));
     let ratios = compared()
         .map(|(peer, rounds)| format!("{} p99 {:.2}", peer.name, p99 / median(rounds, |r| r.p99)));
+
     Ok(Row {
         what: format!(
             "POST /votes, open loop at {rate:.0}/s, half of the peers' maximum, median of {OPEN_LOOP_ROUNDS} rounds"

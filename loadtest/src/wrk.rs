@@ -63,6 +63,7 @@ pub async fn run(url: &str, run: &Run<'_>) -> Result<Load> {
         .arg(script)
         .arg(url);
     command.env(run.input.0, run.input.1).kill_on_drop(true);
+
     let output = command
         .output()
         .await
@@ -73,6 +74,7 @@ pub async fn run(url: &str, run: &Run<'_>) -> Result<Load> {
         "wrk failed: {text}{}",
         String::from_utf8_lossy(&output.stderr)
     );
+
     let line = text
         .lines()
         .rev()

@@ -102,6 +102,7 @@ async fn wait_until_done(client: &Client, object: &Value) -> Result<()> {
     let api = api(client, object)?;
     let fields = format!("metadata.name={}", name(object));
     let list = api.list(&ListParams::default().fields(&fields)).await?;
+
     let seen = |o: &DynamicObject| {
         let mut value = o.data.clone();
         value["kind"] = object["kind"].clone();
@@ -110,6 +111,7 @@ async fn wait_until_done(client: &Client, object: &Value) -> Result<()> {
     if list.items.iter().any(seen) {
         return Ok(());
     }
+
     let version = list.metadata.resource_version.unwrap_or_default();
     let mut events = std::pin::pin!(
         api.watch(&WatchParams::default().fields(&fields), &version)

@@ -37,9 +37,11 @@ pub fn create_batches(
                 .map_err(|error| anyhow::anyhow!("{error:?}"))?;
             append_single_ballot(&mut segments, "", Uuid::now_v7(), &ballot);
         }
+
         let batch = header(definition, producer, number)?.encode(&segments);
         batches.push(batch.into());
     }
+
     Ok(batches)
 }
 
@@ -83,6 +85,7 @@ pub async fn publish_batches(
             bus.publish(&route, message).await.context("publish")
         }
     });
+
     stream::iter(publishes)
         .buffer_unordered(CONCURRENT_PUBLISHES)
         .try_collect()

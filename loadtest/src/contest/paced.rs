@@ -105,6 +105,7 @@ pub async fn run_schedule(
         .context("expected http://")?
         .to_owned();
     let requests = bodies.iter().map(|body| request(&address, body)).collect();
+
     let start = Instant::now() + Duration::from_millis(200);
     let load = Arc::new(OpenLoop {
         schedule,
@@ -117,12 +118,14 @@ pub async fn run_schedule(
         let address = address.clone();
         async move { tokio::spawn(async move { load.work(&address).await }).await? }
     });
+
     let mut millis = vec![];
     let mut failed = 0;
     for result in try_join_all(workers).await? {
         millis.extend(result.millis);
         failed += result.failed;
     }
+
     let p50 = percentile(&mut millis, 50.0);
     let p99 = percentile(&mut millis, 99.0);
     Ok(PacedResult {
@@ -147,11 +150,13 @@ impl OpenLoop {
         let mut stream = connect(address).await?;
         let mut result = ConnectionResult::default();
         let mut buffer = Vec::with_capacity(MAX_RESPONSE_BYTES);
+
         loop {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
             let Some(&after) = self.schedule.get(number) else {
                 return Ok(result);
             };
+
             let due = self.start + after;
             sleep_until(due).await;
             stream
@@ -161,6 +166,7 @@ impl OpenLoop {
             if is_last {
                 stream = connect(address).await?;
             }
+
             if after < WARM_UP {
                 continue;
             }
@@ -189,6 +195,7 @@ async fn read_response(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> Result<(
         let Some(end) = buffer.windows(4).position(|w| w == b"\r\n\r\n") else {
             continue;
         };
+
         let head = String::from_utf8_lossy(&buffer[..end]).to_ascii_lowercase();
         let length = head
             .lines()

@@ -93,6 +93,7 @@ impl Peer {
             .env("AMQP", amqp)
             .env("QUEUE", &queue);
         let process = Process::start(name, command, &folder.join(format!("{name}.log")));
+
         let url = format!("http://127.0.0.1:{port}");
         let live = format!("{url}/livez");
         let ready = until(name, START_TIMEOUT, || async {
@@ -100,6 +101,7 @@ impl Peer {
         })
         .await;
         ensure!(ready.is_ok(), "{name} did not start: {}", process.tail());
+
         Ok(Self {
             name,
             url,

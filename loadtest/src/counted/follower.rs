@@ -36,6 +36,7 @@ impl Follower {
             .send()
             .await?
             .error_for_status()?;
+
         let (sender, events) = mpsc::unbounded_channel();
         let reading = tokio::spawn(async move {
             let mut buffer = Vec::new();
@@ -53,6 +54,7 @@ impl Follower {
             }
             Ok(())
         });
+
         Ok(Self {
             events,
             _reading: AbortOnDropHandle::new(reading),
@@ -74,6 +76,7 @@ impl Follower {
                 .ok()
                 .flatten();
             let (counted, arrival) = event.context("the standings did not show all votes")?;
+
             let shown = usize::try_from(counted.saturating_sub(before))?;
             let new = due
                 .get(delays.len()..shown)
@@ -83,6 +86,7 @@ impl Follower {
                     .map(|due| arrival.duration_since(*due).as_secs_f64() * 1e3),
             );
         }
+
         Ok(delays)
     }
 }

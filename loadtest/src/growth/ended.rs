@@ -29,6 +29,7 @@ const REQUESTS: &str = "requests to object storage";
 pub async fn measure(contests: usize) -> Result<Vec<Row>> {
     let mut server = Server::start().await?;
     let new = measure_idle(&mut server, WARM_UP).await?;
+
     let client = &Client::new(&server.up.url, None)?.retry_for(PROCESSING_TIMEOUT);
     let tasks =
         stream::iter(0..contests * TASKS_PER_CONTEST).map(|number| run_task(client, number));
@@ -36,6 +37,7 @@ pub async fn measure(contests: usize) -> Result<Vec<Row>> {
         .buffer_unordered(CONCURRENT_TASKS)
         .try_collect::<()>()
         .await?;
+
     let ended = stream::iter(0..contests)
         .map(async |number| run_contest(client, &format!("ended-{number}")).await);
     ended
@@ -43,6 +45,7 @@ pub async fn measure(contests: usize) -> Result<Vec<Row>> {
         .try_collect::<()>()
         .await?;
     eprintln!("growth: {contests} contests are closed");
+
     let used = measure_idle(&mut server, REST_TIME).await?;
     let rows = new.iter().zip(&used).map(|(new, used)| {
         let ratio = used.value / new.value;
@@ -132,6 +135,7 @@ async fn measure_load(server: &Server, when: &str) -> Result<Vec<Figure>> {
     let requests = count_requests(server).await?;
     let seconds = server.up.seconds();
     tokio::time::sleep(IDLE_TIME).await;
+
     let rate = |amount: f64| amount / IDLE_TIME.as_secs_f64();
     Ok(vec![
         Figure::new(

@@ -52,6 +52,7 @@ impl GrowingData for SubmittedTasks {
                     .id,
             )
         });
+
         let posts = stream::iter(submissions).buffer_unordered(CONCURRENT_POSTS);
         self.ids.extend(posts.try_collect::<Vec<_>>().await?);
         Ok(())
@@ -80,9 +81,11 @@ impl GrowingData for SubmittedTasks {
                 }
             })
             .await;
+
             let state = end.map_err(anyhow::Error::msg)?;
             ensure!(state == State::Done, "task {id} is {}", state.as_str());
         }
+
         Ok(())
     }
 

@@ -50,11 +50,13 @@ pub(super) async fn run_peers(commands: Vec<Command>) -> Result<(f64, Vec<u8>)> 
             output,
         ));
     }
+
     for (child, _) in &mut started {
         let status = child.wait().await?;
         ensure!(status.success(), "a peer ended with {status}");
     }
     let seconds = began.elapsed().as_secs_f64();
+
     let outputs = started.iter().map(|(_, output)| fs::read(output.path()));
     Ok((seconds, outputs.collect::<Result<Vec<_>, _>>()?.concat()))
 }
@@ -98,6 +100,7 @@ pub async fn measure_calls() -> Result<Vec<Row>> {
         "--call",
         &format!("{}:double", script.display()),
     ];
+
     let mut rounds = Rounds::default();
     for _ in 0..ROUNDS {
         let mut output = vec![];
@@ -106,6 +109,7 @@ pub async fn measure_calls() -> Result<Vec<Row>> {
         pool.arg(&script).arg(CALLS.to_string());
         rounds.add((usage.seconds, output), run_peers(vec![pool]).await?)?;
     }
+
     let (ours, pool) = rounds.find_medians();
     Ok(vec![Row {
         what: format!(
@@ -134,6 +138,7 @@ pub(super) async fn install_packages(
     run_peers(vec![create])
         .await
         .context("cannot create an environment for Python")?;
+
     let mut install = Command::new(programs.join("python3"));
     install
         .args([
@@ -147,6 +152,7 @@ pub(super) async fn install_packages(
     run_peers(vec![install])
         .await
         .context("cannot install the packages")?;
+
     Ok(programs)
 }
 
@@ -154,6 +160,7 @@ pub(super) async fn install_packages(
 pub async fn measure_model() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
+
     let sample = locate("../docs/samples/embed");
     let version = fs::read_to_string(sample.join(".python-version"))?;
     let programs = install_packages(
@@ -163,6 +170,7 @@ pub async fn measure_model() -> Result<Vec<Row>> {
     )
     .await?;
     let path = format!("{}:{}", programs.display(), std::env::var("PATH")?);
+
     let manual = fs::read_to_string(locate("../docs/architecture.md"))?;
     let words: Vec<&str> = manual.split_whitespace().collect();
     let names: Vec<String> = (0..TEXTS)
@@ -172,6 +180,7 @@ pub async fn measure_model() -> Result<Vec<Row>> {
     for (name, text) in names.iter().zip(words.windows(TEXT_WORDS).cycle()) {
         fs::write(folder.join(name), text.join(" "))?;
     }
+
     let prepare_loop = |names: &[String]| {
         let mut command = Command::new(programs.join("python3"));
         command
@@ -187,6 +196,7 @@ pub async fn measure_model() -> Result<Vec<Row>> {
     run_peers(vec![prepare_loop(&names[..1])])
         .await
         .context("cannot download the model")?;
+
     let arguments = [
         "--each",
         "texts",
@@ -194,6 +204,7 @@ pub async fn measure_model() -> Result<Vec<Row>> {
         "--call",
         &format!("{}:embed", sample.join("embed.py").display()),
     ];
+
     let mut rounds = Rounds::default();
     for _ in 0..ROUNDS {
         let mut output = vec![];
@@ -209,6 +220,7 @@ pub async fn measure_model() -> Result<Vec<Row>> {
             run_peers(names.chunks(names.len() / 2).map(prepare_loop).collect()).await?,
         )?;
     }
+
     let (ours, loops) = rounds.find_medians();
     Ok(vec![Row {
         what: format!(
@@ -245,9 +257,11 @@ fn write_table(path: &Path) -> Result<()> {
 /// Measures `grep` over a large table, next to GNU parallel with blocks of the same size.
 pub async fn measure_chunks() -> Result<Vec<Row>> {
     ensure!(has_parallel().await, "GNU parallel is not installed");
+
     let folder = tempfile::tempdir()?;
     let table = folder.path().join("table.csv");
     write_table(&table)?;
+
     let mut rows = vec![];
     for size in ["4M", "64M"] {
         let mut rounds = Rounds::default();
@@ -266,6 +280,7 @@ pub async fn measure_chunks() -> Result<Vec<Row>> {
             ];
             let usage = run_marea(folder.path(), &arguments, &mut output).await?;
             megabytes = megabytes.max(usage.megabytes);
+
             let mut parallel = Command::new("parallel");
             parallel
                 .args([
@@ -281,6 +296,7 @@ pub async fn measure_chunks() -> Result<Vec<Row>> {
                 .arg("grep needle");
             rounds.add((usage.seconds, output), run_peers(vec![parallel]).await?)?;
         }
+
         let (ours, parallel) = rounds.find_medians();
         rows.push(Row {
             what: format!("`marea run --chunks`, `grep` over a table of 1 GB in chunks of {size}, median of {ROUNDS}"),
@@ -291,5 +307,6 @@ pub async fn measure_chunks() -> Result<Vec<Row>> {
             met: ours / parallel <= MAX_CHUNK_RATIO && megabytes < MAX_CHUNK_MEGABYTES,
         });
     }
+
     Ok(rows)
 }

@@ -55,6 +55,7 @@ pub async fn measure() -> Result<Vec<Row>> {
             met: true,
         }]);
     };
+
     let Times {
         echo: ours,
         persistent,
@@ -65,6 +66,7 @@ pub async fn measure() -> Result<Vec<Row>> {
     let persistent_rate = f64::from(PERSISTENT_PIECES) / persistent;
     let rate = f64::from(PIECES) / ours;
     let job_rate = f64::from(COMPLETIONS) / job;
+
     let describe_wait = |what: &str, seconds: f64, goal, limit: f64| Row {
         what: format!(
             "`marea run --image`, idle installation, {what}, from command to result, median of {TINY_RUNS}"
@@ -75,6 +77,7 @@ pub async fn measure() -> Result<Vec<Row>> {
         goal,
         met: seconds <= limit,
     };
+
     Ok(vec![
         describe_wait("3 pieces of `/bin/echo`", tiny, "≤ 4 s", 4.0),
         describe_wait("the same again, all reused", repeat, "≤ 1.5 s", 1.5),
@@ -111,6 +114,7 @@ async fn start_and_run() -> Option<Result<Times>> {
 async fn run_all(installation: &NodeInstallation) -> Result<Times> {
     // First, because Marea's pods are still ending when its command returns.
     let job = run_indexed_job(installation.cluster.client().await).await?;
+
     let folder = tempfile::tempdir()?;
     let timeout = format!("{}s", TIMEOUT.as_secs());
     let options = [
@@ -121,6 +125,7 @@ async fn run_all(installation: &NodeInstallation) -> Result<Times> {
         "--timeout",
         timeout.as_str(),
     ];
+
     let mut tiny = vec![];
     let mut repeats = vec![];
     for _ in 0..TINY_RUNS {
@@ -128,6 +133,7 @@ async fn run_all(installation: &NodeInstallation) -> Result<Times> {
         tiny.push(run_echo(folder.path(), 3, &options).await?.seconds);
         tokio::time::sleep(TINY_PAUSE).await;
         repeats.push(run_echo(folder.path(), 3, &options).await?.seconds);
+
         let mut delete = tokio::process::Command::new(testkit::binary("marea"));
         let deleted = delete
             .args(["delete", "x", "--wait", "--server", &installation.url])
@@ -139,11 +145,13 @@ async fn run_all(installation: &NodeInstallation) -> Result<Times> {
             String::from_utf8_lossy(&deleted.stderr)
         );
     }
+
     let [tiny, repeat] = [tiny, repeats].map(|mut times| {
         *times
             .select_nth_unstable_by(TINY_RUNS / 2, f64::total_cmp)
             .1
     });
+
     let echo = run_echo(folder.path(), PIECES, &options).await?.seconds;
     let range = format!("1..{PERSISTENT_PIECES}");
     let mut output = vec![];
@@ -159,6 +167,7 @@ async fn run_all(installation: &NodeInstallation) -> Result<Times> {
         output == list_numbers(PERSISTENT_PIECES).into_bytes(),
         "marea run did not print the numbers {range} in order"
     );
+
     Ok(Times {
         echo,
         persistent,
@@ -178,9 +187,11 @@ async fn run_indexed_job(client: kube::Client) -> Result<f64> {
             "template": {"spec": {"restartPolicy": "Never", "containers": [container]}},
         },
     }))?;
+
     let jobs = Api::<Job>::default_namespaced(client);
     let began = Instant::now();
     jobs.create(&PostParams::default(), &job).await?;
+
     loop {
         let status = jobs.get("indexed").await?.status.unwrap_or_default();
         if status.succeeded.map(i32::unsigned_abs) == Some(COMPLETIONS) {

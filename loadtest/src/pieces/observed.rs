@@ -34,6 +34,7 @@ pub async fn measure_numpy() -> Result<Vec<Row>> {
     let programs = install_packages("python3", folder, &["numpy".as_ref()]).await?;
     let path = format!("{}:{}", programs.display(), std::env::var("PATH")?);
     let variables = [("PATH", path.as_str()), ("OMP_NUM_THREADS", "1")];
+
     let script = locate("pieces/matrices.py").display().to_string();
     let arguments = [
         "--range",
@@ -43,10 +44,12 @@ pub async fn measure_numpy() -> Result<Vec<Row>> {
         "python3",
         &script,
     ];
+
     let mut rounds = Rounds::default();
     for _ in 0..ROUNDS {
         let mut output = vec![];
         let usage = run_marea_with(folder, &arguments, &variables, &mut output).await?;
+
         let mut xargs = Command::new("sh");
         xargs.args([
             "-c",
@@ -56,6 +59,7 @@ pub async fn measure_numpy() -> Result<Vec<Row>> {
         xargs.envs(variables).current_dir(folder);
         rounds.add((usage.seconds, output), run_peers(vec![xargs]).await?)?;
     }
+
     let (ours, xargs) = rounds.find_medians();
     Ok(vec![Row {
         what: format!(
@@ -80,6 +84,7 @@ pub async fn measure_many_calls() -> Result<Vec<Row>> {
         .display()
         .to_string();
     let python = programs.join("python3").display().to_string();
+
     let printing = "import sys\nfor line in range(50000): print(line, file=sys.stderr)";
     let commands = [
         (
@@ -91,6 +96,7 @@ pub async fn measure_many_calls() -> Result<Vec<Row>> {
             vec![&python, "-c", printing],
         ),
     ];
+
     // Each ends when this process closes its input.
     let start_loop = || {
         let source = "import sys, threading\ndef spin():\n    while True: pass\n\
@@ -102,6 +108,7 @@ pub async fn measure_many_calls() -> Result<Vec<Row>> {
             .spawn()
     };
     let _loops = [start_loop()?, start_loop()?];
+
     let mut rows = vec![];
     for (what, command) in commands {
         let mut times = [vec![], vec![]];
@@ -122,6 +129,7 @@ pub async fn measure_many_calls() -> Result<Vec<Row>> {
                 fs::remove_dir_all(folder.join("state"))?;
             }
         }
+
         let [observed, unobserved] = times.map(|mut times| percentile(&mut times, 50.0));
         rows.push(Row {
             what: format!(
@@ -134,6 +142,7 @@ pub async fn measure_many_calls() -> Result<Vec<Row>> {
             met: true,
         });
     }
+
     Ok(rows)
 }
 
@@ -150,6 +159,7 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
             )
         })?;
     }
+
     // A process for each piece would give the same kind of records, but the first start would take ten minutes.
     let source = "import glob\nCOMMON = [open(path).read() for path in glob.glob('common/*')]\n\
                   def read(path): return open(path).read()";
@@ -157,6 +167,7 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
     let arguments = ["--each", "in", "--call", "job.py:read"];
     let mut expected = vec![];
     run_marea(folder, &arguments, &mut expected).await?;
+
     let mut ours = vec![];
     let mut find = vec![];
     for _ in 0..ROUNDS {
@@ -167,11 +178,13 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
             output == expected && !log.contains("running"),
             "the run was not reused: {log}"
         );
+
         let mut peer = Command::new("find");
         peer.args(["in", "common", "-newer", "job.py"])
             .current_dir(folder);
         find.push(run_peers(vec![peer]).await?.0);
     }
+
     let ours = percentile(&mut ours, 50.0);
     let find = percentile(&mut find, 50.0);
     Ok(vec![Row {

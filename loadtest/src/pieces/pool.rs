@@ -46,6 +46,7 @@ impl Samples {
             script
                 .env("PYTHONPATH", locate("../python"))
                 .env("MAREA_PROGRAM", binary("marea")?);
+
             let output = script
                 .env("XDG_STATE_HOME", folder.join("state"))
                 .kill_on_drop(true)
@@ -56,6 +57,7 @@ impl Samples {
                 "{tool} has failed: {}",
                 String::from_utf8_lossy(&output.stderr)
             );
+
             let text = String::from_utf8(output.stdout)?;
             let mut words = text.split_whitespace();
             let mut read_number = || {
@@ -70,6 +72,7 @@ impl Samples {
             self.megabytes[side] = self.megabytes[side].max(read_number()?);
             checksums.push(read_number()?.to_bits());
         }
+
         ensure!(
             checksums[0] == checksums[1],
             "Marea and its peer have returned different results"
@@ -112,6 +115,7 @@ pub async fn measure() -> Result<Vec<Row>> {
     let python = install_packages("python3", environment.path(), &packages)
         .await?
         .join("python3");
+
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port();
     let mut server = tokio::task::JoinSet::new();
@@ -120,6 +124,7 @@ pub async fn measure() -> Result<Vec<Row>> {
             tokio::spawn(answer(stream));
         }
     });
+
     let [
         mut arrays,
         mut reused_arrays,
@@ -139,6 +144,7 @@ pub async fn measure() -> Result<Vec<Row>> {
             samples.add(&python, folder.path(), work, port).await?;
         }
     }
+
     let joblib = "joblib with `Memory`";
     let is_small = requests.megabytes[0] <= MAX_REQUEST_MEGABYTES;
     let what = "5,000 requests of 100 ms, 100 in flight";
@@ -148,6 +154,7 @@ pub async fn measure() -> Result<Vec<Row>> {
         "≤ 1.2 times the time, ≤ 150 MB",
         MAX_REQUEST_RATIO,
     );
+
     Ok(vec![
         arrays.describe(
             "200 results of 500 × 500 floats",

@@ -22,11 +22,13 @@ const MAX_REPEAT_SECONDS: f64 = 2.0;
 pub async fn measure() -> Result<Vec<Row>> {
     let few_folder = tempfile::tempdir()?;
     let many_folder = tempfile::tempdir()?;
+
     let few = run_echo(few_folder.path(), FEW_PIECES, &[]).await?;
     let repeated = run_echo(few_folder.path(), FEW_PIECES, &[]).await?;
     let many = run_echo(many_folder.path(), MANY_PIECES, &[]).await?;
     let repeated_files = repeat_over_files().await?;
     let large = run_large_output().await?;
+
     let few_millis = few.seconds * 1e3 / f64::from(FEW_PIECES);
     let many_millis = many.seconds * 1e3 / f64::from(MANY_PIECES);
     Ok(vec![

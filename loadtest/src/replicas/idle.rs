@@ -203,6 +203,7 @@ fn print_requests(requests: &[StorageRequest], seconds: f64) {
             ))
             .or_default() += 1.0;
     }
+
     for (kind, count) in counts {
         eprintln!("replicas: {:7.2}/s {kind}", count / seconds);
     }

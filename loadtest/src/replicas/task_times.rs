@@ -59,6 +59,7 @@ fn describe_sequence(
     let [ours, baseline] = compared
         .find_medians(|round| select(round).seconds)
         .map(select);
+
     Row {
         what: format!("requests to storage in sequence, POST → DONE, {what}"),
         ours: format!("{} in {:.2} s", ours.requests_in_sequence, ours.seconds),

@@ -128,6 +128,7 @@ impl TaskSender {
                 version = status.version;
             }
         };
+
         tokio::time::timeout(TASK_TIMEOUT, waiting)
             .await
             .with_context(|| format!("{id} is not DONE"))?

@@ -57,6 +57,7 @@ pub async fn measure(think: &str) -> Result<()> {
     let queries = queries::read_queries()?;
     let cluster = Box::pin(Cluster::start(Scaler::HorizontalPodAutoscalers)).await?;
     let _exporters = Exporters::start(&cluster).await?;
+
     let files = vec![SourceFile {
         name: "rented.yaml".into(),
         content: PAID_TASK.into(),
@@ -73,6 +74,7 @@ pub async fn measure(think: &str) -> Result<()> {
         &cluster.stack.pods,
         &scaling_rules(&cluster.stack.prometheus.url),
     )?;
+
     let work = async {
         wait_for_data(&cluster, &queries).await?;
         faults::cause_faults(&cluster).await
@@ -82,6 +84,7 @@ pub async fn measure(think: &str) -> Result<()> {
         never = send_other_ballots(&cluster) => return never,
         results = work => results?,
     };
+
     println!(
         "{} queries of boards and rules have data; {}",
         queries.len(),
@@ -108,6 +111,7 @@ fn scaling_rules(prometheus: &str) -> Value {
 /// Repeats each query until it has data.
 async fn wait_for_data(cluster: &Cluster, queries: &[Query]) -> Result<()> {
     cluster.admin.rebuild("bands").await.context("a rebuild")?;
+
     let mut open: Vec<&Query> = queries.iter().collect();
     let began = tokio::time::Instant::now();
     while !open.is_empty() && began.elapsed() < DATA_TIMEOUT {
@@ -119,6 +123,7 @@ async fn wait_for_data(cluster: &Cluster, queries: &[Query]) -> Result<()> {
             }
         }
         open = still;
+
         eprintln!(
             "boards: after {:.0} s, {} of {} queries have no data",
             began.elapsed().as_secs_f64(),
@@ -126,6 +131,7 @@ async fn wait_for_data(cluster: &Cluster, queries: &[Query]) -> Result<()> {
             queries.len()
         );
     }
+
     let named: Vec<String> = open.iter().map(|query| query.to_string()).collect();
     ensure!(
         open.is_empty(),

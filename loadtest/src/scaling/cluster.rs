@@ -151,6 +151,7 @@ async fn create_tenant(front: &str, admin_token: &str) -> Result<Logins> {
         .put_tenant(&tenant, false)
         .await
         .context("no tenant")?;
+
     let scopes = [Scope::Read, Scope::Write, Scope::Ballots].into();
     let request = TokenRequest {
         tenant: tenant.name,

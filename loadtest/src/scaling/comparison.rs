@@ -34,6 +34,7 @@ pub async fn measure(seconds: u32, think: &str) -> Result<Vec<Row>> {
             times = step::measure(&cluster).await?;
         }
     }
+
     write(
         "comparison.json",
         &serde_json::to_string(&(&times, &levels, &samples))?,
@@ -44,6 +45,7 @@ pub async fn measure(seconds: u32, think: &str) -> Result<Vec<Row>> {
     ] {
         plot::replicas(&format!("comparison-{file}.svg"), &samples[&scaler])?;
     }
+
     let lines = [Scaler::HorizontalPodAutoscalers, Scaler::Rules].map(|scaler| Line {
         name: describe_scaler(scaler).to_owned(),
         points: level_points(&levels, scaler, |level| level.millis[3] as f64),
@@ -54,6 +56,7 @@ pub async fn measure(seconds: u32, think: &str) -> Result<Vec<Row>> {
         &USERS,
         &lines,
     )?;
+
     println!("{}", to_markdown(&levels));
     Ok(summarize_steps(times))
 }
@@ -79,6 +82,7 @@ fn summarize_steps(mut times: StepTimes) -> Vec<Row> {
     let other = percentile(&mut times.autoscaler, 50.0);
     let default = percentile(&mut times.default_rule, 50.0);
     let fast = percentile(&mut times.rule, 50.0);
+
     let what = "step in load until more replicas are requested (p50)";
     let alike = Row {
         what: format!("{what}, both through Prometheus every 15 s"),
@@ -96,6 +100,7 @@ fn summarize_steps(mut times: StepTimes) -> Vec<Row> {
         goal: "≤ 2 s",
         met: fast <= MAX_DECISION_SECONDS,
     };
+
     vec![alike, direct]
 }
 
@@ -103,6 +108,7 @@ fn to_markdown(levels: &[Level]) -> String {
     let mut text = String::from(
         "| users | scaled by | requests | failed | p50 | p95 | replica-seconds | most pods |\n|---|---|---|---|---|---|---|---|\n",
     );
+
     for level in levels {
         let pods = level.pods.iter().filter(|(_, count)| **count > 1);
         let pods: Vec<String> = pods
@@ -125,5 +131,6 @@ fn to_markdown(levels: &[Level]) -> String {
             },
         );
     }
+
     text
 }

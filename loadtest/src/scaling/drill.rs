@@ -37,15 +37,18 @@ pub async fn measure(seconds: u32, think: &str, other: Option<&Path>) -> Result<
     if let Some(other) = other {
         switch_build(&cluster, other).await?;
     }
+
     let before = count_votes(&cluster).await?;
     let (statistics, replaced) = tokio::try_join!(
         run_locust(&cluster, USERS, seconds, think),
         replace_services(&cluster, other.is_some())
     )?;
+
     let (requests, failures) = statistics.iter().fold((0, 0), |(n, bad), request| {
         (n + request.num_requests, bad + request.num_failures)
     });
     let votes = count_accepted(&statistics, "POST /votes");
+
     testkit::until("all accepted work to finish", END_TIMEOUT, || async {
         let counted = count_votes(&cluster).await? - before;
         let open = count_open_tasks(&cluster).await?;
@@ -55,6 +58,7 @@ pub async fn measure(seconds: u32, think: &str, other: Option<&Path>) -> Result<
     })
     .await
     .map_err(anyhow::Error::msg)?;
+
     println!(
         "replaced {replaced} processes and drained a node while {USERS} users sent {requests} requests: \
          {failures} failed, {} tasks ended, {votes} votes were counted, none was lost or counted twice",

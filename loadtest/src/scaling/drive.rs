@@ -53,6 +53,7 @@ impl ScalingResult {
             .map(|sample| sample.desired(service))
             .max()
             .unwrap_or(self.peak);
+
         let last_at_peak = samples
             .iter()
             .rposition(|sample| sample.desired(service) == peak);
@@ -63,6 +64,7 @@ impl ScalingResult {
         let one_pod = after_peak
             .iter()
             .find(|sample| sample.desired(service) == 1);
+
         self.peak = peak;
         self.down = step_down.map(|sample| sample.at);
         self.one = one_pod.map(|sample| sample.at);
@@ -77,6 +79,7 @@ pub async fn scale_up(cluster: &Cluster, load: &'static Load) -> Result<Vec<Scal
     for service in load.services {
         watched.push(ServiceProgress::new(cluster, load, service).await?);
     }
+
     let running_load = load.start(cluster).await?;
     while !watched
         .iter()
@@ -86,6 +89,7 @@ pub async fn scale_up(cluster: &Cluster, load: &'static Load) -> Result<Vec<Scal
         for watched in &mut watched {
             watched.update(cluster).await?;
         }
+
         let late: Vec<&ServiceProgress> = watched
             .iter()
             .filter(|watched| watched.served.is_none())
@@ -95,11 +99,13 @@ pub async fn scale_up(cluster: &Cluster, load: &'static Load) -> Result<Vec<Scal
             "time limit reached: {late:?}"
         );
     }
+
     watched
         .iter_mut()
         .for_each(|watched| watched.peak = observer.desired(watched.service));
     drop(running_load);
     let ended = observer.now();
+
     let mut driven = vec![];
     for watched in watched {
         let drained = if load.is_backlog() {
@@ -157,12 +163,14 @@ impl ServiceProgress {
     async fn update(&mut self, cluster: &Cluster) -> Result<()> {
         let now = cluster.observer.now();
         let desired = cluster.observer.desired(self.service);
+
         // Requests count from the start; a backlog counts once it exceeds the target for one pod.
         if self.began.is_none()
             && (!self.is_backlog || cluster.depth(self.service).await? > self.target)
         {
             self.began = Some(now);
         }
+
         if self.exceeded.is_none()
             && cluster
                 .stack
@@ -173,6 +181,7 @@ impl ServiceProgress {
         {
             self.exceeded = Some(now);
         }
+
         if desired > self.before {
             self.decided = self.decided.or(Some(now));
             let whole = cluster.stack.pods.ready(self.service) >= usize::try_from(desired)?;
@@ -225,6 +234,7 @@ pub fn markdown(driven: &[ScalingResult]) -> String {
         "| service | load | rule over target | autoscaler decides | its pods are ready | pods | load ends → first step down | → one pod |\n\
          |---|---|---|---|---|---|---|---|\n",
     );
+
     for d in driven {
         let after = |at: f64| format!("{:.0} s", at - d.began);
         let end = d.drained.unwrap_or(d.ended);
@@ -243,5 +253,6 @@ pub fn markdown(driven: &[ScalingResult]) -> String {
             later(d.one)
         );
     }
+
     text
 }

@@ -73,6 +73,7 @@ impl Observer {
         let samples = Arc::<Mutex<Vec<Sample>>>::default();
         let deployments: Api<Deployment> = Api::namespaced(client.clone(), "marea");
         let autoscalers: Api<HorizontalPodAutoscaler> = Api::namespaced(client, "marea");
+
         let into = Arc::clone(&samples);
         let from = autoscalers.clone();
         let recording = tokio::spawn(async move {
@@ -88,6 +89,7 @@ impl Observer {
                 tokio::time::sleep(SAMPLE_INTERVAL).await;
             }
         });
+
         Self {
             began,
             samples,
@@ -160,6 +162,7 @@ impl Observer {
             .into_iter()
             .next()
             .context("an autoscaler without a metric")?;
+
         let external = metric.external.map(|metric| metric.target);
         let pods = metric.pods.map(|metric| metric.target);
         let target = external.or(pods);
@@ -203,6 +206,7 @@ fn sample(
                 .desired_replicas
                 .max(status.current_replicas.unwrap_or(0).min(1))
         });
+
         let deployment = deployments
             .iter()
             .find(|deployment| deployment.name_any() == service);
@@ -210,6 +214,7 @@ fn sample(
         let desired = wanted.or(own).unwrap_or_default();
         (service.to_owned(), Replicas { desired, ready })
     });
+
     Sample {
         at: began.elapsed().as_secs_f64(),
         services: services.into(),

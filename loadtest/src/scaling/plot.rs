@@ -23,6 +23,7 @@ pub fn replicas(name: &str, samples: &[Sample]) -> Result<()> {
     let rows = u32::try_from(SERVICES.len())?;
     let area = SVGBackend::new(&path, (WIDTH, PANEL_HEIGHT * rows + 30)).into_drawing_area();
     area.fill(&WHITE)?;
+
     let (legend, panels) = area.split_vertically(30);
     let style = ("sans-serif", 14).into_font();
     legend.draw_text(
@@ -36,6 +37,7 @@ pub fn replicas(name: &str, samples: &[Sample]) -> Result<()> {
         &("sans-serif", 14).into_font().color(&BLACK),
         (800, 8),
     )?;
+
     let end = samples.last().map_or(1.0, |sample| sample.at);
     for (service, panel) in SERVICES
         .iter()
@@ -52,6 +54,7 @@ pub fn replicas(name: &str, samples: &[Sample]) -> Result<()> {
             .y_labels(4)
             .light_line_style(WHITE)
             .draw()?;
+
         let of = |sample: &Sample| sample.services[*service];
         let ready = samples
             .iter()
@@ -60,6 +63,7 @@ pub fn replicas(name: &str, samples: &[Sample]) -> Result<()> {
         let desired = samples.iter().map(|s| (s.at, of(s).desired));
         chart.draw_series(LineSeries::new(desired, DESIRED.stroke_width(2)))?;
     }
+
     area.present()?;
     Ok(())
 }
@@ -75,12 +79,14 @@ pub fn lines(name: &str, caption: &str, users: &[u32], lines: &[Line]) -> Result
     let path = folder()?.join(name);
     let area = SVGBackend::new(&path, (WIDTH, 360)).into_drawing_area();
     area.fill(&WHITE)?;
+
     let values = lines
         .iter()
         .flat_map(|line| &line.points)
         .map(|(_, value)| *value);
     let end = values.fold(1.0, f64::max) * 1.1;
     let last = users.len().saturating_sub(1) as f64;
+
     let mut chart = ChartBuilder::on(&area)
         .caption(caption, ("sans-serif", 16))
         .margin(15)
@@ -94,6 +100,7 @@ pub fn lines(name: &str, caption: &str, users: &[u32], lines: &[Line]) -> Result
         .x_desc("users")
         .light_line_style(WHITE)
         .draw()?;
+
     for (number, line) in lines.iter().enumerate() {
         let color = Palette99::pick(number).to_rgba();
         let series = chart.draw_series(
@@ -103,6 +110,7 @@ pub fn lines(name: &str, caption: &str, users: &[u32], lines: &[Line]) -> Result
             .label(&line.name)
             .legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], color.stroke_width(2)));
     }
+
     chart
         .configure_series_labels()
         .border_style(BLACK)

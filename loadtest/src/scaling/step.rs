@@ -75,6 +75,7 @@ impl MetricServer {
         let load = Arc::new(AtomicU32::new(LOW_LOAD));
         let direct = load.clone();
         let scraped = load.clone();
+
         let router = Router::new()
             .route(
                 "/load",
@@ -90,6 +91,7 @@ impl MetricServer {
                     )
                 }),
             );
+
         let serving = tokio::spawn(async move {
             if let Err(error) = axum::serve(listener, router).await {
                 eprintln!("scaling: the metric: {error}");
@@ -112,6 +114,7 @@ pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
         server.address
     );
     cluster.stack.prometheus.add_jobs(&job).await?;
+
     let deployments: Api<Deployment> = Api::namespaced(client.clone(), "marea");
     for name in DEPLOYMENTS {
         deployments
@@ -121,6 +124,7 @@ pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
             )
             .await?;
     }
+
     let autoscalers: Api<HorizontalPodAutoscaler> = Api::namespaced(client, "marea");
     autoscalers
         .create(
@@ -128,10 +132,12 @@ pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
             &serde_json::from_value(autoscaler())?,
         )
         .await?;
+
     replace_rules(
         &cluster.stack.pods,
         &create_rules(&server.address, &cluster.stack.prometheus.url),
     )?;
+
     let mut times = StepTimes::default();
     // The first step only shows that both work.
     for step in 0..=STEPS {
@@ -144,18 +150,21 @@ pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
         })
         .await
         .map_err(anyhow::Error::msg)?;
+
         tokio::time::sleep(OFFSET * step).await;
         server.load.store(HIGH_LOAD, Relaxed);
         let began = Instant::now();
         let seconds =
             try_join_all(DEPLOYMENTS.map(|name| await_step(&deployments, name, began))).await?;
         eprintln!("scaling: step {step}: {seconds:.2?} s");
+
         if step > 0 {
             times.rule.push(seconds[0]);
             times.default_rule.push(seconds[1]);
             times.autoscaler.push(seconds[2]);
         }
     }
+
     replace_rules(&cluster.stack.pods, &json!({"rules": []}))?;
     cluster
         .kubectl(
@@ -228,6 +237,7 @@ fn create_rules(address: &str, prometheus: &str) -> Value {
             "metrics": [metric],
         })
     };
+
     let mut fast = create_rule(BY_RULE, "load", "json_path", "$.value");
     fast["check_every"] = "1s".into();
     let default = create_rule(
@@ -236,6 +246,7 @@ fn create_rules(address: &str, prometheus: &str) -> Value {
         "query",
         "marea:service_backlog:min{service=\"step\"}",
     );
+
     let sources = json!({
         "load": {"type": "http", "url": format!("http://{address}/load")},
         "metrics": {"type": "prometheus", "url": prometheus},

@@ -63,6 +63,7 @@ pub async fn measure(seconds: u32, think: &str) -> Result<()> {
     } else {
         "study"
     };
+
     let mut levels = vec![];
     let mut samples = BTreeMap::new();
     for scaler in [Scaler::None, Scaler::HorizontalPodAutoscalers] {
@@ -70,6 +71,7 @@ pub async fn measure(seconds: u32, think: &str) -> Result<()> {
         levels.extend(measure_levels(&cluster, scaler, seconds, think).await?);
         samples.insert(scaler, cluster.observer.samples());
     }
+
     write(
         &format!("{name}.json"),
         &serde_json::to_string(&(&levels, &samples))?,
@@ -78,6 +80,7 @@ pub async fn measure(seconds: u32, think: &str) -> Result<()> {
         &format!("{name}-replicas.svg"),
         &samples[&Scaler::HorizontalPodAutoscalers],
     )?;
+
     let percentile = |scaler, which: usize, named: &str| Line {
         name: format!(
             "{named}, {}",
@@ -98,6 +101,7 @@ pub async fn measure(seconds: u32, think: &str) -> Result<()> {
         &USERS,
         &shown.collect::<Vec<_>>(),
     )?;
+
     println!("{}", to_markdown(&levels));
     Ok(())
 }
@@ -141,12 +145,14 @@ async fn measure_level(
 ) -> Result<Level> {
     let from = cluster.observer.now();
     let statistics = run_locust(cluster, users, seconds, think).await?;
+
     let samples = cluster.observer.samples();
     let meanwhile: Vec<&Sample> = samples.iter().filter(|sample| sample.at >= from).collect();
     let max_pods = SERVICES.map(|service| {
         let desired = meanwhile.iter().map(|sample| sample.desired(service));
         (service.to_owned(), desired.max().unwrap_or_default())
     });
+
     let mut times = BTreeMap::<u64, u64>::new();
     for (millis, count) in statistics
         .iter()
@@ -156,6 +162,7 @@ async fn measure_level(
             .entry(millis.parse::<f64>()?.round() as u64)
             .or_default() += count;
     }
+
     let began = statistics
         .iter()
         .map(|request| request.start_time)
@@ -164,6 +171,7 @@ async fn measure_level(
         .iter()
         .filter_map(|request| request.last_request_timestamp)
         .fold(0.0, f64::max);
+
     Ok(Level {
         scaler,
         users,
@@ -233,9 +241,11 @@ pub async fn run_locust(
         .env("MAREA_TOKEN", &cluster.token)
         .stdout(Stdio::piped())
         .kill_on_drop(true);
+
     let output = command.spawn()?.wait_with_output().await?;
     let text = String::from_utf8_lossy(&output.stdout);
     ensure!(output.status.success(), "Locust failed: {text}");
+
     let json = text
         .find('[')
         .map(|at| &text[at..])
@@ -247,6 +257,7 @@ fn to_markdown(levels: &[Level]) -> String {
     let mut text = String::from(
         "| pods | users | requests | failed | requests/s | p50 | p75 | p90 | p95 | most pods |\n|---|---|---|---|---|---|---|---|---|---|\n",
     );
+
     for level in levels {
         let scaled = level.pods.iter().filter(|(_, count)| **count > 1);
         let pods: Vec<String> = scaled
@@ -272,5 +283,6 @@ fn to_markdown(levels: &[Level]) -> String {
             },
         );
     }
+
     text
 }

@@ -41,15 +41,18 @@ pub async fn measure(seconds: u32) -> Result<Row> {
         .contest_records()
         .put_definition(&definition)
         .await?;
+
     let count = (MIN_RATE * f64::from(seconds)) as usize / batches::BALLOTS;
     let filled = batches::create_batches(&definition, &ballots(BALLOTS), count)?;
     batches::publish_batches(&*context.bus, &definition, &filled).await?;
+
     let config = Config {
         listen: None,
         ..Config::default()
     };
     let tally = TallyService::new(&context, stores, &config);
     let stop = CancellationToken::new();
+
     let before = cpu::seconds(std::process::id());
     let began = Instant::now();
     let counting = {
@@ -61,8 +64,10 @@ pub async fn measure(seconds: u32) -> Result<Row> {
     wait_until_counted(&tally, &definition, total as u64).await?;
     let rate = total as f64 / began.elapsed().as_secs_f64();
     let spent = cpu::seconds(std::process::id()) - before;
+
     stop.cancel();
     counting.await?;
+
     Ok(Row {
         what: format!(
             "{total} ballots, queue → logged and counted, all embedded, batches of {}",

@@ -27,9 +27,11 @@ const BALLOTS: usize = 10_000;
 pub async fn measure(seconds: u32) -> Result<Row> {
     let redis = RedisCluster::start().await.context("no Redis")?;
     let counters = RedisCounterStore::connect(&redis.url()).await?;
+
     let definition = contests::samples::bands();
     let count = (MIN_RATE * f64::from(seconds)) as usize / batches::BALLOTS;
     let bodies = batches::create_batches(&definition, &ballots(BALLOTS), count)?;
+
     let mut entries = Vec::with_capacity(bodies.len());
     for body in &bodies {
         let batch = Batch::decode(body)?;
@@ -40,6 +42,7 @@ pub async fn measure(seconds: u32) -> Result<Row> {
         contest: definition.name.clone(),
         generation: 1,
     };
+
     let before = CpuTime::now();
     let began = Instant::now();
     let rounds = stream::iter(
@@ -53,6 +56,7 @@ pub async fn measure(seconds: u32) -> Result<Row> {
         .await?;
     let time: Duration = began.elapsed();
     let spent = CpuTime::now();
+
     let total = (count * batches::BALLOTS) as f64;
     let each = |program: &str| (spent.of(program) - before.of(program)) * 1e6 / total;
     let rate = total / time.as_secs_f64();

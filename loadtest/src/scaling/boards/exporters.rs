@@ -40,9 +40,11 @@ impl Exporters {
             "no {} (run libs/testing/testkit/servers/install.sh --scaling)",
             program.display()
         );
+
         let objects = free_port();
         let own = free_port();
         let nodes = free_port();
+
         let mut command = Command::new(program);
         command
             .arg("--kubeconfig")
@@ -57,12 +59,14 @@ impl Exporters {
             command,
             &folder.path().join("objects.log"),
         );
+
         let mut command = Command::new("prometheus-node-exporter");
         command.arg(format!("--web.listen-address=127.0.0.1:{nodes}"));
         command
             .arg("--collector.textfile.directory")
             .arg(folder.path());
         let node = Process::start("node-exporter", command, &folder.path().join("node.log"));
+
         for (process, port) in [(&state, objects), (&node, nodes)] {
             let url = format!("http://127.0.0.1:{port}/metrics");
             process
@@ -71,6 +75,7 @@ impl Exporters {
                 })
                 .await;
         }
+
         cluster
             .stack
             .prometheus
@@ -121,6 +126,7 @@ async fn write_container_metrics(pods: Pods, path: PathBuf) {
                 cpu::resident(pid)
             );
         }
+
         // Replaced by renaming, because the file may be read at any time.
         let new = path.with_extension("new");
         if let Err(error) = std::fs::write(&new, text).and_then(|()| std::fs::rename(&new, &path)) {

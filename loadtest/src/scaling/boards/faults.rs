@@ -42,6 +42,7 @@ async fn send_unreadable_message(cluster: &Cluster) -> Result<String> {
         Timestamp::now(),
         body.into(),
     );
+
     bus.publish(
         &Route::Ballots {
             key: "votes.bands".into(),
@@ -51,6 +52,7 @@ async fn send_unreadable_message(cluster: &Cluster) -> Result<String> {
         message,
     )
     .await?;
+
     let fired = wait_until_firing(cluster, "DeadLetters").await?;
     for letter in cluster.admin.dead_letters(100).await? {
         cluster.admin.drop_dead_letter(&letter.id).await?;
@@ -126,6 +128,7 @@ async fn seconds_until(
     )
     .await
     .map_err(anyhow::Error::msg)?;
+
     eprintln!(
         "boards: {alert} {} after {:.0} s",
         if firing { "fires" } else { "has ended" },

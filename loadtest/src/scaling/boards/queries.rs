@@ -42,6 +42,7 @@ impl Query {
             !parts.selectors.is_empty(),
             "{of}: the query reads no series"
         );
+
         let selectors = if parts.filters {
             parts.selectors
         } else {
@@ -128,6 +129,7 @@ fn format_selector(selector: &VectorSelector) -> String {
 pub fn read_queries() -> Result<Vec<Query>> {
     let monitoring = testkit::workspace().join("k8s/monitoring");
     let mut all = vec![];
+
     for folder in ["dashboards", "dashboards/tenants"] {
         for file in std::fs::read_dir(monitoring.join(folder))? {
             let path = file?.path();
@@ -140,6 +142,7 @@ pub fn read_queries() -> Result<Vec<Query>> {
             }
         }
     }
+
     for name in RULES {
         let rules: Value = serde_saphyr::from_str(&std::fs::read_to_string(
             monitoring.join(format!("rules/{name}.yaml")),
@@ -156,6 +159,7 @@ pub fn read_queries() -> Result<Vec<Query>> {
             )?);
         }
     }
+
     Ok(all)
 }
 
@@ -169,6 +173,7 @@ fn read_panels(board: &Value, into: &mut Vec<Query>) -> Result<()> {
             let Some(query) = target["expr"].as_str() else {
                 continue;
             };
+
             let text = VARIABLES
                 .iter()
                 .fold(query.to_owned(), |text, (name, value)| {
@@ -181,5 +186,6 @@ fn read_panels(board: &Value, into: &mut Vec<Query>) -> Result<()> {
             )?);
         }
     }
+
     Ok(())
 }

@@ -107,6 +107,7 @@ impl Load {
             .flat_map(|service| cluster.stack.pods.processes(service))
             .collect();
         paused.iter().for_each(|process| process.pause());
+
         let mut running = RunningLoad {
             paused,
             sending: None,
@@ -156,6 +157,7 @@ impl Load {
                 }));
             }
         }
+
         Ok(running)
     }
 }

@@ -36,6 +36,7 @@ impl Webhook {
     pub async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let port = listener.local_addr().expect("it listens").port();
+
         let received = Arc::new(Mutex::new(vec![]));
         let shared = Arc::clone(&received);
         let routes = Router::new().route(
@@ -51,6 +52,7 @@ impl Webhook {
                 },
             ),
         );
+
         let server =
             tokio::spawn(async { axum::serve(listener, routes).await.expect("it serves") });
         Self {
@@ -115,6 +117,7 @@ async fn check_refusals(user: &User) {
         "https://host/%x",
         "host/",
     ];
+
     let options = urls.map(|url| format!("--alerts {url}{SECRET}"));
     for options in options.into_iter().chain([
         "--alerts -".to_owned(),

@@ -85,6 +85,7 @@ pub async fn check_audience(user: &User) {
     user.marea("contest create hall --title Song --choice luna --choice sol")
         .await
         .expect_success();
+
     let read_page = async |path: &str| {
         await_ok(&format!("{path} is public"), async || {
             let response = user
@@ -95,6 +96,7 @@ pub async fn check_audience(user: &User) {
             let response = response
                 .and_then(reqwest::Response::error_for_status)
                 .map_err(|e| e.to_string())?;
+
             let cookie = response
                 .headers()
                 .get("set-cookie")
@@ -107,12 +109,14 @@ pub async fn check_audience(user: &User) {
         })
         .await
     };
+
     assert_says(&read_page("/screen/hall").await.0, "luna");
     let (form, cookie) = read_page("/vote/hall").await;
     let nonce = form
         .split_once("name=\"_n\" value=\"")
         .and_then(|(_, rest)| rest.split('"').next())
         .expect("a form");
+
     await_ok("the vote is received", async || {
         let vote = user
             .http
@@ -129,6 +133,7 @@ pub async fn check_audience(user: &User) {
             .ok_or(response.status().to_string())
     })
     .await;
+
     await_ok("the vote counts", async || {
         let counted = count_ballots(user, "hall").await;
         (counted == 1)

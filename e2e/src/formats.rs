@@ -126,6 +126,7 @@ pub async fn check_waiting_tasks(user: &User) {
             }
         })
         .await;
+
         let phases = format!(
             "--namespace demo get pods --selector job-name={name} -o jsonpath={{..status.phase}}"
         );

@@ -29,6 +29,7 @@ pub async fn check_helm(user: &User, programs: &Path) {
             .node
             .tag_image(&format!("{image}:{TAG}"), &format!("{image}:{NEXT_TAG}"));
     }
+
     step(
         "the operator has stores and KEDA's APIService",
         prepare_cluster(user),
@@ -40,6 +41,7 @@ pub async fn check_helm(user: &User, programs: &Path) {
         check_notes(user, &notes),
     )
     .await;
+
     let keys = read_keys(user).await;
     step(
         "helm changes the stored format",
@@ -52,11 +54,13 @@ pub async fn check_helm(user: &User, programs: &Path) {
         keys,
         "an upgrade has changed the generated Secrets"
     );
+
     step(
         "helm uninstalls Marea, and keeps the tenants",
         check_uninstallation(user),
     )
     .await;
+
     step(
         "helm installs Marea again",
         deploy(user, "install", &["values.yaml"]),
@@ -69,6 +73,7 @@ pub async fn check_helm(user: &User, programs: &Path) {
     );
     let token = create_token(user, "physics").await;
     assert_eq!(marea(user, &token, "result squares").await, SQUARES);
+
     step(
         "with the value alerts, a stopped tally is reported",
         check_alerts(user),
@@ -293,6 +298,7 @@ async fn check_uninstallation(user: &User) {
             .await
     };
     let before = list_kept().await;
+
     assert_says(
         &run(helm(user, "uninstall marea")).await.expect_success(),
         "[Namespace] physics",
@@ -306,6 +312,7 @@ async fn check_uninstallation(user: &User) {
         "Active"
     );
     assert_eq!(list_kept().await, before);
+
     let adapter = kubectl(
         user,
         &format!("get apiservice {METRICS_API} -o jsonpath={{.spec.service.namespace}}"),

@@ -22,6 +22,7 @@ pub async fn cast(user: &User, ids: impl Iterator<Item = String>) {
         .collect();
     let url = format!("{}/votes/bands", user.login().url);
     let body = json!(ballots).to_string();
+
     await_ok("a vote is accepted", async || {
         let request = user
             .http
@@ -112,8 +113,10 @@ pub async fn run_under_load_from(
         join_all((0..VOTERS).map(|voter| vote_until(user, format!("{name}-{voter}"), &end)));
     let ((), votes, tasks) =
         tokio::join!(checking, voters, Box::pin(submit_until(user, name, &end)));
+
     let votes: u64 = votes.iter().sum();
     assert_eq!(count_ballots(user, "bands").await - before, votes);
+
     for task in &tasks {
         await_ok(&format!("{task} is DONE"), async || {
             let state = read_state(user, task).await;
@@ -127,6 +130,7 @@ pub async fn run_under_load_from(
         })
         .await;
     }
+
     let values = format!(
         "--namespace demo get configmaps {} -o jsonpath={{..data.of}}",
         tasks.join(" ")

@@ -73,6 +73,7 @@ fn main() -> ExitCode {
         (false, true) => Part::value_variants(),
         (false, false) => &cli.only,
     };
+
     for part in parts {
         let ran = in_own_network(async || {
             let user = step("a cluster starts", Box::pin(User::start())).await?;
@@ -89,15 +90,18 @@ fn main() -> ExitCode {
             }
             Some(())
         });
+
         if ran.is_none() {
             return ExitCode::FAILURE;
         }
     }
+
     ExitCode::SUCCESS
 }
 
 async fn check_new_installation(user: &User, programs: &std::path::Path, is_short: bool) {
     user.cluster.load_marea(programs, installer::TAG);
+
     step(
         "unsuitable clusters and options are refused",
         installer::check_refusals(user),
@@ -113,6 +117,7 @@ async fn check_new_installation(user: &User, programs: &std::path::Path, is_shor
         installer::check_missing_adapter(user),
     )
     .await;
+
     step(
         "the printed commands run a computation",
         tasks::check_printed_commands(user, &advice),
@@ -128,6 +133,7 @@ async fn check_new_installation(user: &User, programs: &std::path::Path, is_shor
         tasks::check_isolation(user),
     )
     .await;
+
     step(
         "each vote from Locust counts once",
         contests::check_locust(user),
@@ -138,20 +144,24 @@ async fn check_new_installation(user: &User, programs: &std::path::Path, is_shor
         contests::check_audience(user),
     )
     .await;
+
     step(
         "a second run changes nothing",
         installer::check_second_run(user),
     )
     .await;
+
     if is_short {
         return;
     }
+
     step(
         "one command adds a team",
         teams::check_team_without_shares(user),
     )
     .await;
     step("another run repairs a store", installer::check_repair(user)).await;
+
     step(
         "a crashing program is never DONE",
         load::run_under_load(user, "busy", tasks::check_crashes(user)),
@@ -162,6 +172,7 @@ async fn check_new_installation(user: &User, programs: &std::path::Path, is_shor
         load::run_under_load(user, "kills", faults::kill_each_pod(user)),
     )
     .await;
+
     step(
         "k8s/uninstall deletes data only on request",
         installer::check_uninstallation(user),
@@ -172,6 +183,7 @@ async fn check_new_installation(user: &User, programs: &std::path::Path, is_shor
 async fn check_scaling(user: &User, programs: &std::path::Path) {
     user.cluster.load_marea(programs, installer::TAG);
     user.cluster.load_stand_ins("monitoring");
+
     step(
         "one command installs Marea",
         installer::check_first_run(user),
@@ -182,12 +194,14 @@ async fn check_scaling(user: &User, programs: &std::path::Path) {
         system_page::check_replicas(user, 1),
     )
     .await;
+
     step("a deep queue adds pods", contests::check_autoscaler(user)).await;
     step(
         "the page /system has the replicas of kubectl",
         system_page::check_replicas(user, 2),
     )
     .await;
+
     step(
         "the page /system shows an outage and its queue",
         system_page::check_outage(user),

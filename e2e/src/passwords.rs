@@ -109,8 +109,10 @@ async fn run_during_computation(user: &User, change: impl Future<Output = String
         pods.contains("worker").then_some(()).ok_or(pods)
     })
     .await;
+
     change.await;
     user.marea("wait slow --timeout 5m").await.expect_success();
+
     let expected: Vec<_> = (1..=PIECES).map(|number| number.to_string()).collect();
     assert_eq!(
         user.marea("result slow")
@@ -153,6 +155,7 @@ pub async fn check_logins(user: &User, old: &str) {
             ))
             .await
         };
+
         log_in(new).await.expect_success();
         assert_ne!(
             log_in(old).await.code,

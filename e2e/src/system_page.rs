@@ -66,9 +66,11 @@ pub async fn check_replicas(user: &User, least: u64) {
             .ok_or(format!("page: {shown:?}, kubectl: {ready:?}"))
     })
     .await;
+
     assert_says(&page, "target 64 per replica");
     println!("the page and kubectl show {replicas} replicas of tally");
     save_on_request(&page, &format!("system-{least}.html"));
+
     for path in ["/system", "/system/flow"] {
         assert_eq!(
             read(user, path, &user.login().token)

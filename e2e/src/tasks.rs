@@ -35,11 +35,13 @@ pub async fn run_printed_commands(user: &User, advice: &str) -> (String, Process
         .filter_map(|line| line.strip_prefix("  "))
         .collect();
     let (forward, others) = commands.split_first().expect("it prints commands");
+
     let shell = |script: &str| {
         let mut command = user.cluster.command("bash");
         command.args(["-ec", script]);
         command
     };
+
     let forwarder = Process::start(
         "port-forward",
         shell(forward),
@@ -50,6 +52,7 @@ pub async fn run_printed_commands(user: &User, advice: &str) -> (String, Process
             user.http.get("http://127.0.0.1:8080/livez").send()
         })
         .await;
+
     let running = tokio::time::timeout(PATIENCE, run(shell(&others.join("\n"))));
     (running.await.expect("in time").expect_success(), forwarder)
 }
@@ -80,6 +83,7 @@ async fn check_votes_for_grafana(user: &User) {
         .skip(1)
         .filter(|line| !line.ends_with('&') && !line.contains(" wait "))
         .collect();
+
     let count = async || {
         [
             count_ballots(user, "bands").await,
@@ -87,6 +91,7 @@ async fn check_votes_for_grafana(user: &User) {
         ]
     };
     let before = count().await;
+
     let mut shell = user.cluster.command("bash");
     shell
         .args(["-ec", &commands.join("\n")])
@@ -101,6 +106,7 @@ pub async fn check_life_of_a_task(user: &User) {
         .await
         .expect_success();
     assert_eq!(read_state(user, "shop").await, "DONE");
+
     assert_says(
         &user.marea("logs shop").await.expect_success(),
         "open since 9",
@@ -110,6 +116,7 @@ pub async fn check_life_of_a_task(user: &User) {
         board.contains("shop").then_some(()).ok_or(board)
     })
     .await;
+
     assert_says(
         &user
             .marea("delete shop --wait --timeout 5m")
@@ -134,6 +141,7 @@ pub async fn check_isolation(user: &User) {
             if nc -w 3 $host ${{peer#*:}} -e true 2>/dev/null; then echo $peer is open; fi
         ) & done; wait; echo end"
     );
+
     let probe = async |namespace: &str| {
         let container =
             json!({"name": "probe", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", script]});
@@ -149,6 +157,7 @@ pub async fn check_isolation(user: &User) {
         user.kubectl(&format!("--namespace {namespace} logs probe"))
             .await
     };
+
     let (tenant, other) = tokio::join!(probe("demo"), probe("default"));
     assert_eq!(
         (tenant.as_str(), other.as_str()),

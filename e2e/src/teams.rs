@@ -72,6 +72,7 @@ pub async fn check_teams(user: &User, programs: &Path) {
         install_with_kueue(user),
     )
     .await;
+
     let (alpha, beta) = step(
         "one command adds a team, or changes it",
         adding::add_teams(user),
@@ -87,6 +88,7 @@ pub async fn check_teams(user: &User, programs: &Path) {
         check_second_run(user),
     )
     .await;
+
     let watch = PodWatch::start(user);
     step(
         "a short run gets past a full cluster",
@@ -108,6 +110,7 @@ pub async fn check_teams(user: &User, programs: &Path) {
         shares::check_queue(&alpha, &beta),
     )
     .await;
+
     step(
         "pods from manifests wait for Kueue",
         manifests::check_admission(&alpha, &beta),
@@ -118,11 +121,13 @@ pub async fn check_teams(user: &User, programs: &Path) {
         manifests::check_own_labels(&alpha),
     )
     .await;
+
     step(
         "a team gets the whole cluster back",
         shares::end_competition(&alpha, &beta),
     )
     .await;
+
     step("the services are killed", usage::kill_services(&alpha)).await;
     step(
         "the preempted run is exact",
@@ -134,6 +139,7 @@ pub async fn check_teams(user: &User, programs: &Path) {
         usage::check_usage(&watch, [&alpha, &beta]),
     )
     .await;
+
     step(
         "a server comes before its team's workers",
         manifests::check_server_first(&alpha),
@@ -178,6 +184,7 @@ async fn check_second_run(user: &User) {
         if pods.is_empty() { Ok(()) } else { Err(pods) }
     })
     .await;
+
     let read_state = async || {
         let queues = user
             .kubectl("get clusterqueues -o jsonpath={.items[*].spec}")
@@ -188,6 +195,7 @@ async fn check_second_run(user: &User) {
         (queues, quotas, list_pod_ids(user).await)
     };
     let before = read_state().await;
+
     let ran = run(user.script("k8s/install", &format!("--tag {TAG}"))).await;
     assert_says(&ran.err, &format!("The tenants share cpu={CAPACITY}00m"));
     ran.expect_success();

@@ -128,6 +128,7 @@ async fn install_by_hand(user: &User) {
         workspace().join("k8s/base/namespace.yaml").display()
     ))
     .await;
+
     for secret in [
         format!("marea-admin token={ADMIN_TOKEN}"),
         format!("task-servers password={password}"),
@@ -143,6 +144,7 @@ async fn install_by_hand(user: &User) {
         ))
         .await;
     }
+
     let overlay = user.cluster.home().join("overlay");
     fs::create_dir(&overlay).expect("a folder of our own is writable");
     symlink(
@@ -153,6 +155,7 @@ async fn install_by_hand(user: &User) {
     let kustomization =
         json!({"resources": ["single"], "patches": formats::describe_patches_without_format()});
     user.write("overlay/kustomization.yaml", &kustomization.to_string());
+
     user.cluster.kubectl("apply --server-side -k overlay");
     user.kubectl(
         "wait --for condition=Available deployment --selector marea.dev/part=service --timeout 6m",
@@ -160,6 +163,7 @@ async fn install_by_hand(user: &User) {
     .await;
     user.kubectl("rollout status statefulset/task-servers deployment/front --timeout 6m")
         .await;
+
     let administer = async |words: &str| {
         let mut command = user.command("marea", words);
         command
@@ -175,6 +179,7 @@ async fn install_by_hand(user: &User) {
             .trim()
             .to_owned(),
     );
+
     assert_eq!(user.marea(COMPUTATION).await.expect_success(), "1\n2\n3\n");
     cast(user, (0..100).map(|number| format!("old-{number}"))).await;
     assert_eq!(count_ballots(user, "bands").await, 100);
@@ -186,6 +191,7 @@ async fn install_with_stand_ins(user: &User, context: &str, options: &str) -> (R
     let calls = user.cluster.home().join("calls");
     fs::create_dir_all(&folder).expect("a folder of our own is writable");
     user.write("calls", "");
+
     let script = format!(
         r#"#!/bin/sh
 echo "${{0##*/}} $*" >>~/calls
@@ -201,9 +207,11 @@ esac
         fs::write(&program, &script).expect("a folder of our own is writable");
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("it is our file");
     }
+
     let current = user.kubectl("config current-context").await;
     user.kubectl(&format!("config rename-context {current} {context}"))
         .await;
+
     let mut command = user.command("bash", "-c");
     command
         .arg(r#"PATH=~/stand-ins:$PATH exec "$@""#)
@@ -224,6 +232,7 @@ async fn check_kept_data(user: &User, old_secrets: &str) {
             .find(|line| line.split(' ').next() == Some(name));
         line.map(|line| line[name.len()..].trim().to_owned())
     };
+
     for name in old_secrets
         .lines()
         .filter_map(|line| line.split(' ').next())
@@ -239,6 +248,7 @@ async fn check_kept_data(user: &User, old_secrets: &str) {
             "{name} has changed"
         );
     }
+
     let images = user
         .kubectl("get deployments --selector marea.dev/part=service -o jsonpath={..image}")
         .await;
@@ -246,9 +256,11 @@ async fn check_kept_data(user: &User, old_secrets: &str) {
         images.split(' ').all(|image| image.ends_with(NEW_TAG)),
         "{images}"
     );
+
     let mut tenant = user.command("marea", "tenant show demo --output json");
     tenant.env("MAREA_TOKEN", ADMIN_TOKEN);
     assert_says(&run(tenant).await.expect_success(), ": 400");
+
     assert_eq!(read_state(user, "numbers").await, "DONE");
     assert_eq!(
         user.marea("result numbers").await.expect_success(),
@@ -272,6 +284,7 @@ async fn check_other_loaders(user: &User) {
         }
     })
     .await;
+
     let expect_call = async |context: &str, options: &str, call: &str| {
         let (ran, calls) = install_with_stand_ins(user, context, options).await;
         ran.expect_success();
@@ -280,14 +293,17 @@ async fn check_other_loaders(user: &User) {
             &format!("{call} localhost/marea/runner:{NEW_TAG}\n"),
         );
     };
+
     expect_call("k3d-lab", "", "k3d image import --cluster lab").await;
     expect_call("remote", "--registry localhost/marea", "docker push").await;
+
     user.kubectl("label node node minikube.k8s.io/name=lab")
         .await;
     expect_call("lab", "", "docker save").await;
     let calls = fs::read_to_string(user.cluster.home().join("calls")).expect("it was created");
     assert_says(&calls, "minikube image load --profile lab -\n");
     assert_says(&calls, "docker build --platform linux/");
+
     user.write("imports-fail", "");
     for (context, loader) in [("k3d-lab", "k3d"), ("lab", "minikube")] {
         assert_says(
@@ -295,6 +311,7 @@ async fn check_other_loaders(user: &User) {
             &format!("{loader} has not imported"),
         );
     }
+
     assert_eq!(
         list_pod_ids(user).await,
         pods,

@@ -101,6 +101,7 @@ impl Pods {
             }
             sleep(CHECK_INTERVAL).await;
         }
+
         Ok(())
     }
 

@@ -139,6 +139,7 @@ impl Prometheus {
             .json()
             .await?;
         ensure!(answer["status"] == "success", "`{query}` failed: {answer}");
+
         let series = answer["data"]["result"].as_array().context("no result")?;
         series
             .iter()

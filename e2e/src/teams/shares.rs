@@ -103,6 +103,7 @@ pub(super) async fn check_short_run(alpha: &Person<'_>, beta: &Person<'_>) {
 pub(super) async fn check_weights(alpha: &Person<'_>, beta: &Person<'_>) {
     beta.start_run("rival", 1_000, "low").await;
     beta.await_workers("rival", SHARES[1]).await;
+
     let began = Instant::now();
     await_ok("the shares were observed", async || {
         let counts = [
@@ -114,6 +115,7 @@ pub(super) async fn check_weights(alpha: &Person<'_>, beta: &Person<'_>) {
             .zip(SHARES)
             .all(|(count, share)| count.abs_diff(share) <= 1);
         assert!(is_fair, "expected {SHARES:?} workers, not {counts:?}");
+
         if began.elapsed() > OBSERVED_TIME {
             Ok(())
         } else {

@@ -98,6 +98,7 @@ pub(super) async fn check_usage(watch: &PodWatch, teams: [&Person<'_>; 2]) {
             if pods.is_empty() { Ok(()) } else { Err(pods) }
         })
         .await;
+
         let summary = await_ok("usage matches the pods", async || {
             let hours = watch.count_hours(team.tenant);
             let report = team.ask_marea("usage").await;
@@ -108,6 +109,7 @@ pub(super) async fn check_usage(watch: &PodWatch, teams: [&Person<'_>; 2]) {
                 reported / (hours * per_pod) - 1.0
             };
             let differences = [compare("cpu", POD_CPU), compare("gib", POD_GIB)];
+
             let summary = format!(
                 "{}: {hours:.4} pod hours; usage differs by {differences:.4?}",
                 team.tenant
@@ -121,6 +123,7 @@ pub(super) async fn check_usage(watch: &PodWatch, teams: [&Person<'_>; 2]) {
         .await;
         println!("{summary}");
     }
+
     let administrator = Person::administrator(teams[0].user);
     let report = administrator.ask_marea("usage --by tenant,task").await;
     let has_deleted_run = report["rows"].as_array().is_some_and(|rows| {
@@ -128,6 +131,7 @@ pub(super) async fn check_usage(watch: &PodWatch, teams: [&Person<'_>; 2]) {
             .any(|row| row["tenant"] == "beta" && row["task"] == "rival")
     });
     assert!(has_deleted_run, "{report}");
+
     println!(
         "{}",
         administrator

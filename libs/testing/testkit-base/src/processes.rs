@@ -56,6 +56,7 @@ pub fn is_group_running(group: u32) -> bool {
             its_group.parse() == Ok(group) && state.trim().starts_with(is_running)
         });
     }
+
     list_processes()
         .filter(|process| read_stat(process).is_some_and(|(_, its_group)| its_group == group))
         .flat_map(|process| {

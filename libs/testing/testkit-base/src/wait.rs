@@ -53,6 +53,7 @@ where
 {
     let deadline = Instant::now() + within;
     let mut last_error = "the first probe did not answer".to_owned();
+
     loop {
         match timeout_at(deadline, probe()).await {
             Ok(Ok(answer)) => return Ok(answer),

@@ -59,6 +59,7 @@ impl Store {
                 Arc::new(ObjectBlobs::open(&url, &options(server)).expect("the options are valid"))
             }
         };
+
         Some(Self {
             blobs,
             _folder: Some(folder),

@@ -44,12 +44,14 @@ impl Cgroups {
             std::process::id(),
             COUNT.fetch_add(1, Ordering::Relaxed)
         );
+
         for hierarchy in list_hierarchies() {
             let entries = fs::read_dir(&hierarchy).into_iter().flatten().flatten();
             entries
                 .map(|entry| entry.path())
                 .filter(|path| is_abandoned(path))
                 .for_each(|path| _ = remove_tree(&path));
+
             fs::create_dir_all(hierarchy.join(&name)).expect("root may create cgroups");
             // With v1, a new cpuset has neither cores nor memory.
             if hierarchy.ends_with("cpuset") {
@@ -60,6 +62,7 @@ impl Cgroups {
                 }
             }
         }
+
         // With v2, the kubelet would otherwise end with a message about its cgroup root.
         if let Ok(controllers) =
             fs::read_to_string(Path::new(ROOT).join(&name).join("cgroup.controllers"))
@@ -73,6 +76,7 @@ impl Cgroups {
                 controllers.trim()
             );
         }
+
         Self { name }
     }
 

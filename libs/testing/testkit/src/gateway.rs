@@ -53,12 +53,14 @@ impl Gateway {
             forwarded: Arc::default(),
             http,
         };
+
         let listener = TcpListener::bind("127.0.0.1:0")
             .await
             .expect("a port of loopback is free");
         let address = listener
             .local_addr()
             .expect("a bound listener has an address");
+
         let router = Router::new()
             .fallback(forward_request)
             .with_state(forward.clone());
@@ -67,6 +69,7 @@ impl Gateway {
                 .await
                 .expect("serving does not end")
         });
+
         Self {
             url: format!("http://{address}"),
             forward,
@@ -104,6 +107,7 @@ impl Forward {
             .path_and_query()
             .map_or("/", |p| p.as_str())
             .to_owned();
+
         let routes = Arc::clone(&self.routes.read().unwrap_or_else(PoisonError::into_inner));
         let route = routes
             .iter()
@@ -112,6 +116,7 @@ impl Forward {
             .filter(|(_, bases)| !bases.is_empty())
             .ok_or("no route")?;
         let base = &bases[self.forwarded.fetch_add(1, Ordering::Relaxed) % bases.len()];
+
         let (parts, body) = request.into_parts();
         let body = to_bytes(body, usize::MAX)
             .await
@@ -119,12 +124,14 @@ impl Forward {
         let mut headers = parts.headers;
         headers.remove(header::HOST);
         headers.remove(header::CONTENT_LENGTH);
+
         let sent = self
             .http
             .request(parts.method, format!("{base}{path}"))
             .headers(headers)
             .body(body);
         let received = sent.send().await.map_err(|e| e.to_string())?;
+
         let mut response = Response::new(Body::empty());
         *response.status_mut() = received.status();
         *response.headers_mut() = received.headers().clone();

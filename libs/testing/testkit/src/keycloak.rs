@@ -156,10 +156,12 @@ impl Keycloak {
                 None,
             )
             .await;
+
         let config = json!({"priority": ["100"]});
         let new = json!({"name": "rotated", "providerId": RSA_PROVIDER, "providerType": KEY_PROVIDER, "config": config});
         self.administer(Method::POST, "/marea/components", Some(new))
             .await;
+
         for provider in old.as_array().expect("components are a list") {
             if provider["providerId"] == RSA_PROVIDER {
                 self.administer(

@@ -93,6 +93,7 @@ impl Kubernetes {
         let own = Folder::new("kubernetes");
         let folder = own.path().to_owned();
         let pki = Pki::create(&folder);
+
         let (server, plane) = ControlPlane::start(programs, &folder, &pki, options).await;
         let mut cluster = Self {
             server,
@@ -101,6 +102,7 @@ impl Kubernetes {
             plane: None,
             _own: Some(own),
         };
+
         let admin = cluster.kubeconfig();
         plane.await_api_server(&cluster.client().await).await;
         cluster.plane = Some(plane.with_controllers(&admin, options));
@@ -110,6 +112,7 @@ impl Kubernetes {
             cluster.kubelet_port(),
         )
         .await;
+
         // Written last: a folder with this file holds a complete cluster.
         std::fs::write(cluster.folder.join("server"), &cluster.server)
             .expect("a folder of our own is writable");

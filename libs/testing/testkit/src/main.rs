@@ -13,12 +13,14 @@ async fn main() -> ExitCode {
         );
         return ExitCode::from(2);
     };
+
     let variables = shared::start_all().await;
     let status = tokio::process::Command::new(&program)
         .args(arguments)
         .envs(variables)
         .status()
         .await;
+
     match status {
         Ok(status) => ExitCode::from(
             status

@@ -40,16 +40,19 @@ pub fn check_names(path: &str, names: &BTreeSet<String>) {
     let path = workspace().join(path);
     let listed = fs::read_to_string(&path).unwrap_or_default();
     let mut listed: BTreeSet<String> = listed.lines().map(str::to_owned).collect();
+
     let gone = listed.difference(names).collect::<Vec<_>>();
     assert!(
         gone.is_empty(),
         "stored data has these names, which must keep working: {gone:#?}"
     );
+
     if env::var_os("BLESS").is_some() {
         listed.extend(names.iter().cloned());
         let text: String = listed.iter().map(|name| format!("{name}\n")).collect();
         fs::write(&path, text).expect("the folder is writable");
     }
+
     let new = names.difference(&listed).collect::<Vec<_>>();
     assert!(
         new.is_empty(),

@@ -89,6 +89,7 @@ impl Mongo {
         let [mongod] = programs::find_programs(["mongod"])?;
         let key = folder.write("key", "KeyOfTheMembers");
         fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("the file is our own");
+
         let option = format!("--keyFile={}", key.display());
         let node = Node::start_mongod(
             &mongod,
@@ -97,11 +98,13 @@ impl Mongo {
             SET_NAME,
             &[&[option.as_str()], options].concat(),
         );
+
         node.form_own_set(SET_NAME).await;
         node.run_until_done(
             doc! { "createUser": "marea", "pwd": password, "roles": ["root", "__system"] },
         )
         .await;
+
         Some(Self {
             port: node.port(),
             node: Some(node),

@@ -122,6 +122,7 @@ impl Node {
             );
             return None;
         }
+
         let folder = Folder::new("node");
         assert_no_overlay(folder.path());
         let cgroups = Cgroups::create();
@@ -129,6 +130,7 @@ impl Node {
             fs::read_to_string(cluster.kubeconfig()).expect("the cluster has written it");
         let kubeconfig = folder.write("kubeconfig", &kubeconfig.replace("127.0.0.1", NODE_ADDRESS));
         settings::write_settings(&folder, cgroups.name(), &kubeconfig, settings);
+
         let mut command = Command::new(if network.is_some() {
             "nsenter"
         } else {
@@ -156,8 +158,10 @@ impl Node {
         command
             .current_dir(folder.path())
             .env("PATH", list_program_folders());
+
         let process = Process::start("node", command, &folder.path().join("kubelet.log"));
         let client = cluster.client().await;
+
         let is_ready = || async {
             Api::<ServiceAccount>::default_namespaced(client.clone())
                 .get("default")
@@ -182,6 +186,7 @@ impl Node {
             }
         };
         process.await_ready(START_TIMEOUT, is_ready).await;
+
         let node = Self {
             process,
             _cgroups: cgroups,

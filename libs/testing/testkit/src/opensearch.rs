@@ -30,6 +30,7 @@ impl OpenSearch {
         let [program] = programs::find_programs_of("further.sh", ["opensearch-in"])?;
         let folder = Folder::new("opensearch");
         let port = free_port();
+
         let mut command = Command::new(program);
         command
             .arg(folder.path())
@@ -45,12 +46,14 @@ impl OpenSearch {
             "OPENSEARCH_JAVA_OPTS",
             "-Xms256m -Xmx256m -XX:TieredStopAtLevel=1",
         );
+
         let process = Process::start("opensearch", command, &folder.path().join("log"));
         let url = format!("http://127.0.0.1:{port}");
         let health = format!("{url}/_cluster/health?wait_for_status=green");
         process
             .await_ready(START_TIMEOUT, || fetch_json(http().get(&health)))
             .await;
+
         Some(Self {
             url,
             process,

@@ -56,6 +56,7 @@ impl Otlp {
         let address = listener
             .local_addr()
             .expect("a bound socket has an address");
+
         let spans = Spans::default();
         let router = Router::new()
             .route("/v1/traces", post(receive_spans))
@@ -65,6 +66,7 @@ impl Otlp {
                 .await
                 .expect("serving ends only with its task");
         });
+
         Self {
             url: format!("http://{address}"),
             spans,
@@ -118,6 +120,7 @@ fn spans_of_resource(resource: ResourceSpans) -> Vec<Span> {
             .unwrap_or_default(),
     );
     let service = attributes.get("service.name").cloned().unwrap_or_default();
+
     let spans = resource
         .scope_spans
         .into_iter()

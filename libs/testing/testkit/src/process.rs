@@ -45,6 +45,7 @@ impl Process {
             .stdout(both)
             .stderr(file)
             .process_group(0);
+
         let state = Mutex::new(State {
             command,
             child: None,
@@ -151,6 +152,7 @@ impl Process {
                 }
             }
         });
+
         // A process that still starts has returned no wrong result.
         let answer = answer
             .await

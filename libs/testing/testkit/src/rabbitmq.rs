@@ -69,8 +69,10 @@ impl RabbitMq {
             ["rabbitmq-server", "epmd"]
         };
         let [server, epmd] = programs::find_programs(names)?;
+
         let epmd_port = free_port();
         let epmd = start_epmd(&epmd, epmd_port, &folder).await;
+
         let cluster = Cluster::new(server, folder.path(), epmd_port, nodes, settings);
         let nodes: Vec<Node> = (0..nodes).map(|number| cluster.start(number)).collect();
         let broker = Self {
@@ -78,6 +80,7 @@ impl RabbitMq {
             _epmd: Some(epmd),
             folder: Some(folder),
         };
+
         for node in 0..broker.nodes.len() {
             broker.await_ready(node).await;
         }
@@ -252,6 +255,7 @@ impl RabbitMq {
             .into_iter()
             .map(|node| (node, self.log(node).matches(STILL_WAITING).count()))
             .collect();
+
         for (node, earlier_waits) in earlier_waits {
             let has_started = self
                 .process(node)
@@ -270,6 +274,7 @@ impl RabbitMq {
                 stuck.push(node);
             }
         }
+
         stuck
     }
 
@@ -332,6 +337,7 @@ async fn shared_once(nodes: usize) -> Option<RabbitMq> {
     else {
         return RabbitMq::start(nodes).await;
     };
+
     let nodes = amqp.into_iter().zip(management);
     let nodes = nodes
         .map(|(amqp, management)| Node {

@@ -105,11 +105,13 @@ impl RedisCluster {
             slot_moves: Mutex::default(),
             _folder: Some(folder),
         };
+
         for node in 0..NODE_COUNT {
             cluster.processes[node]
                 .await_ready(START_TIMEOUT, || cluster.ask(node, &["PING"]))
                 .await;
         }
+
         cluster.create_cluster(client).await;
         cluster
     }
@@ -174,6 +176,7 @@ impl RedisCluster {
             .lines()
             .filter_map(|l| Some((l.split(' ').next()?, port_of(l)?)))
             .collect();
+
         let id = ids
             .iter()
             .find(|(_, port)| **port == self.ports[master])
@@ -184,6 +187,7 @@ impl RedisCluster {
         let port = line
             .and_then(port_of)
             .ok_or_else(|| format!("node {master} has no replica in\n{view}"))?;
+
         self.ports
             .iter()
             .position(|p| *p == port)
@@ -284,6 +288,7 @@ impl RedisCluster {
             "1",
             "--cluster-yes",
         ]);
+
         let output = create
             .output()
             .expect("redis-cli was found and is executable");
@@ -292,6 +297,7 @@ impl RedisCluster {
             "no cluster was created: {}",
             String::from_utf8_lossy(&output.stdout)
         );
+
         self.await_ok().await;
         // `redis-cli` makes the first three nodes masters; their replicas attach a little later.
         for master in 0..NODE_COUNT / 2 {
@@ -341,6 +347,7 @@ fn start_node(server: &Path, port: u16, folder: &Path, variables: &[(&str, &str)
     let port_text = port.to_string();
     let bus = free_port().to_string();
     let timeout = NODE_TIMEOUT.as_millis().to_string();
+
     let mut command = Command::new(server);
     command.current_dir(&folder).args([
         "--bind",
@@ -364,6 +371,7 @@ fn start_node(server: &Path, port: u16, folder: &Path, variables: &[(&str, &str)
     ]);
     command.envs(variables.iter().copied());
     command.args(["--save", "", "--appendonly", "no"]);
+
     Process::start(format!("redis {port}"), command, &folder.join("log"))
 }
 

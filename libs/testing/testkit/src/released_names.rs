@@ -56,6 +56,7 @@ fn parse_breaks<'a>(text: &'a str, list: &str) -> Vec<Break<'a>> {
             !announcement.is_empty(),
             "expected words of the changelog: {line}"
         );
+
         if its_list == list {
             breaks.push(Break {
                 old,
@@ -64,6 +65,7 @@ fn parse_breaks<'a>(text: &'a str, list: &str) -> Vec<Break<'a>> {
             });
         }
     }
+
     breaks
 }
 

@@ -63,17 +63,20 @@ impl S3 {
     async fn run(gateway: &Path, folder: Folder, iam: Option<Iam>, size: Option<&str>) -> Self {
         let mut data = folder.path().join("data");
         std::fs::create_dir_all(&data).expect("a folder of our own is writable");
+
         let port = free_port();
         let process = start_gateway(gateway, port, &data, folder.path(), iam.is_some(), size);
         let endpoint = format!("http://127.0.0.1:{port}");
         process
             .await_ready(START_TIMEOUT, || http().get(&endpoint).send())
             .await;
+
         if let Some(pid) = process.pid()
             && size.is_some()
         {
             data = format!("/proc/{pid}/root{}", data.display()).into();
         }
+
         Self {
             endpoint,
             data,
@@ -207,12 +210,14 @@ async fn start_iam(gateway: &Path, folder: &Path) -> Iam {
     let port = free_port();
     let users = folder.join("users");
     std::fs::create_dir_all(&users).expect("a folder of our own is writable");
+
     let mut command = gateway_command(gateway, port);
     // The root path redirects to the website of the program.
     command
         .args(["--health", "/healthz", "iam", "--dir"])
         .arg(&users);
     command.arg("--private-ports").arg(folder.join(IAM_SOCKET));
+
     let process = Process::start("versitygw iam", command, &folder.join("iam.log"));
     let url = format!("http://127.0.0.1:{port}");
     process
@@ -220,6 +225,7 @@ async fn start_iam(gateway: &Path, folder: &Path) -> Iam {
             http().get(format!("{url}/healthz")).send()
         })
         .await;
+
     Iam {
         url,
         folder: users,
@@ -242,6 +248,7 @@ fn start_gateway(
             .arg(folder.join(IAM_SOCKET));
     }
     command.arg("posix").arg(data);
+
     if let Some(size) = size {
         let script = format!(r#"mount -t tmpfs -o size={size} tmpfs "$0" && exec "$@""#);
         let mut within = Command::new("unshare");
@@ -252,6 +259,7 @@ fn start_gateway(
             .args(command.get_args());
         command = within;
     }
+
     Process::start("versitygw", command, &folder.join("log"))
 }
 

@@ -44,6 +44,7 @@ impl Service {
     pub fn start_command(name: &str, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
         let folder = Folder::new(name);
         let address = format!("127.0.0.1:{}", free_port());
+
         let mut command = Command::new(binary(name));
         command.args(arguments);
         for (variable, _) in
@@ -55,6 +56,7 @@ impl Service {
             .current_dir(folder.path())
             .env("MAREA_LISTEN", &address)
             .envs(variables.iter().copied());
+
         let process = Process::start(name, command, &folder.path().join("log"));
         Self {
             url: format!("http://{address}"),

@@ -36,6 +36,7 @@ pub async fn start_all() -> Vec<(&'static str, String)> {
         crate::Mongo::shared(),
         crate::Kubernetes::shared()
     );
+
     let mut variables = Vec::new();
     if let Some(broker) = broker {
         tokio::spawn(broker.sweep_vhosts());

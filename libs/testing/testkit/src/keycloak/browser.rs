@@ -80,6 +80,7 @@ impl Browser {
                 .await
                 .expect("Keycloak answers");
             self.keep_cookies(&response);
+
             let url = response.url().clone();
             let Some(target) = find_redirect(&response) else {
                 return Page {
@@ -98,6 +99,7 @@ impl Browser {
             }
             request = self.client.get(target);
         }
+
         panic!("Keycloak redirects more than {MAX_REDIRECTS} times");
     }
 

@@ -86,11 +86,13 @@ impl ControlPlane {
             free_port()
         };
         command.arg(format!("--secure-port={port}"));
+
         let api_server = Process::start(
             "kube-apiserver",
             command,
             &folder.join("kube-apiserver.log"),
         );
+
         let plane = Self {
             controllers: Vec::new(),
             api_server,
@@ -153,6 +155,7 @@ impl ControlPlane {
             "--horizontal-pod-autoscaler-sync-period={}ms",
             options.autoscaler_period.as_millis()
         ));
+
         // Short periods, because tests wait for them.
         command.arg("--pvclaimbinder-sync-period=1s");
         command.args([
@@ -161,6 +164,7 @@ impl ControlPlane {
         ]);
         // kwok renews the nodes' leases late when tests keep both cores busy.
         command.args((!options.notices_lost_nodes).then_some("--node-monitor-grace-period=600s"));
+
         command
             .arg("--service-account-private-key-file")
             .arg(&self.service_account_key);
@@ -209,6 +213,7 @@ impl ControlPlane {
 async fn start_etcd(program: &Path, folder: &Path) -> (String, Process) {
     let url = format!("http://127.0.0.1:{}", free_port());
     let peers = format!("http://127.0.0.1:{}", free_port());
+
     let mut command = Command::new(program);
     command
         .args(["--name=test", "--log-level=warn", "--unsafe-no-fsync"])
@@ -227,6 +232,7 @@ async fn start_etcd(program: &Path, folder: &Path) -> (String, Process) {
         &peers,
     ]);
     command.args(["--initial-cluster", &format!("test={peers}")]);
+
     let process = Process::start("etcd", command, &folder.join("etcd.log"));
     process
         .await_ready(START_TIMEOUT, || async {
@@ -256,6 +262,7 @@ fn api_server_command(programs: &Programs, pki: &Pki, etcd: &str) -> Command {
     command.args(["--service-node-port-range=30000-32767", "--profiling=false"]);
     // No DNS knows the names of nodes.
     command.arg("--kubelet-preferred-address-types=InternalIP");
+
     command.args([
         "--requestheader-allowed-names=front-proxy",
         "--requestheader-username-headers=X-Remote-User",
@@ -264,10 +271,12 @@ fn api_server_command(programs: &Programs, pki: &Pki, etcd: &str) -> Command {
         "--requestheader-group-headers=X-Remote-Group",
         "--requestheader-extra-headers-prefix=X-Remote-Extra-",
     ]);
+
     if programs.controllers.is_none() {
         // This plug-in needs the ServiceAccount `default`, which only a controller creates.
         command.arg("--disable-admission-plugins=ServiceAccount");
     }
+
     for (flag, file) in [
         ("--tls-cert-file", "server.crt"),
         ("--tls-private-key-file", "server.key"),

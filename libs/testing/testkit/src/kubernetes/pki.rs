@@ -31,6 +31,7 @@ impl Pki {
             &pki.file("openssl.cnf"),
             "[req]\ndistinguished_name = none\n[none]\n",
         );
+
         pki.run_openssl(
             "ca",
             "/CN=marea-test-ca",
@@ -41,6 +42,7 @@ impl Pki {
                 "keyUsage=keyCertSign,digitalSignature",
             ],
         );
+
         pki.sign_certificate("server", "/CN=kube-apiserver", SERVER_EXTENSION);
         pki.sign_certificate("service-accounts", "/CN=service-accounts", CLIENT_EXTENSION);
         pki.sign_certificate("front-proxy", "/CN=front-proxy", CLIENT_EXTENSION);
@@ -73,6 +75,7 @@ impl Pki {
         } else {
             format!("{name}.{}", groups.join("+").replace(':', "-"))
         };
+
         let path = self.file(&format!("{name}.kubeconfig"));
         if !path.exists() {
             let organizations: String = groups.iter().map(|group| format!("/O={group}")).collect();
@@ -85,6 +88,7 @@ impl Pki {
             );
             write_atomically(&path, &self.kubeconfig_text(server, &certificate));
         }
+
         path
     }
 
@@ -145,6 +149,7 @@ impl Pki {
             .arg("-keyout")
             .arg(self.file(&format!("{name}.key")));
         command.arg("-out").arg(self.file(&format!("{name}.crt")));
+
         let output = command
             .output()
             .expect("openssl was found and is executable");

@@ -68,6 +68,7 @@ impl Node {
     pub fn start(program: &Path, port: u16, folder: &Path, arguments: &[&str]) -> Self {
         let folder = folder.join(port.to_string());
         std::fs::create_dir_all(&folder).expect("a folder of our own is writable");
+
         let mut command = Command::new("/bin/sh");
         command
             .current_dir(&folder)
@@ -83,6 +84,7 @@ impl Node {
         command
             .args(["--setParameter", "diagnosticDataCollectionEnabled=false"])
             .args(arguments);
+
         let process = Process::start(format!("mongodb {port}"), command, &folder.join("log"));
         Self { port, process }
     }

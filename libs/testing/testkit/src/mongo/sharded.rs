@@ -33,12 +33,14 @@ impl ShardedMongo {
     pub async fn start() -> Option<Self> {
         let [mongod, mongos] = programs::find_programs(["mongod", "mongos"])?;
         let folder = Folder::for_server("mongo-shards");
+
         let start = |set, arguments: &[&str]| {
             Node::start_mongod(&mongod, free_port(), folder.path(), set, arguments)
         };
         let config = start(CONFIG_SET, &CONFIG_ARGUMENTS);
         let shards = SHARD_SETS.map(|set| start(set, &["--shardsvr"]));
         config.form_own_set(CONFIG_SET).await;
+
         let configdb = format!("{CONFIG_SET}/{}", config.address());
         let router = Node::start(
             &mongos,
@@ -46,12 +48,14 @@ impl ShardedMongo {
             folder.path(),
             &["--configdb", &configdb],
         );
+
         for (set, shard) in SHARD_SETS.iter().zip(&shards) {
             shard.form_own_set(set).await;
             router
                 .run_until_done(doc! { "addShard": format!("{set}/{}", shard.address()) })
                 .await;
         }
+
         Some(Self {
             router,
             _servers: shards.into_iter().chain([config]).collect(),

@@ -55,6 +55,7 @@ impl FullCluster {
             ..Default::default()
         };
         let node = Node::start_with(&kubernetes, &settings, None).await?;
+
         let folder = Folder::new("cluster");
         let mut command = node.enter();
         command
@@ -66,6 +67,7 @@ impl FullCluster {
             command,
             &folder.path().join("policies.log"),
         );
+
         fs::copy(kubernetes.kubeconfig(), folder.path().join("kubeconfig"))
             .expect("a folder of our own is writable");
         let programs =
@@ -77,6 +79,7 @@ impl FullCluster {
             programs,
             folder,
         };
+
         cluster
             .node
             .load_program(DNS_IMAGE, &programs_folder().join("conda/bin/coredns"));
@@ -86,6 +89,7 @@ impl FullCluster {
                 .into_iter()
                 .chain(describe_volumes(cluster.folder.path())),
         );
+
         cluster.kubectl("--namespace kube-system wait --for condition=Ready pod/dns --timeout 3m");
         assert!(!cluster.policies.has_ended(), "{}", cluster.policies.tail());
         Some(cluster)
@@ -122,6 +126,7 @@ impl FullCluster {
         let work = Folder::new("images");
         let base = work.path().join("base");
         let own = work.path().join("own");
+
         run_command(
             Command::new(workspace().join("docker/collect"))
                 .arg(programs)
@@ -133,6 +138,7 @@ impl FullCluster {
                 .arg(base.join("data")),
         );
         fs::create_dir_all(own.join("bin")).expect("a folder of our own is writable");
+
         let listed = fs::read_to_string(workspace().join("docker/programs"))
             .expect("it is in the repository");
         let names: Vec<String> = listed
@@ -140,6 +146,7 @@ impl FullCluster {
             .filter(|name| !["marea", "swj"].contains(name))
             .map(str::to_owned)
             .collect();
+
         let config =
             json!({"Entrypoint": ["/bin/program"], "User": "65532:65532", "WorkingDir": "/data"});
         for name in &names {
@@ -158,6 +165,7 @@ impl FullCluster {
                 &[&base, &own],
             );
         }
+
         names
     }
 
@@ -226,6 +234,7 @@ fn describe_dns() -> [Value; 4] {
     let corefile = format!(".:53 {{\n forward . {NODE_ADDRESS}\n}}\n");
     let ports = ["UDP", "TCP"]
         .map(|name| json!({"name": name.to_lowercase(), "protocol": name, "port": 53}));
+
     let container = json!({
         "name": "dns", "image": DNS_IMAGE, "args": ["-conf", "/settings/Corefile"],
         // A pod without a request has the lowest share of the CPU, and all other pods depend on this one.
@@ -233,6 +242,7 @@ fn describe_dns() -> [Value; 4] {
         "securityContext": {"runAsUser": 0}, "volumeMounts": [{"name": "settings", "mountPath": "/settings"}],
     });
     let volumes = json!([{"name": "settings", "configMap": {"name": "dns"}}]);
+
     [
         json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}),
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"Corefile": corefile}}),

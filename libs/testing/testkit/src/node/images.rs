@@ -44,6 +44,7 @@ impl Node {
             digests.push(format!("sha256:{}", &sum[..64]));
             files.push(file);
         }
+
         let architecture = if cfg!(target_arch = "aarch64") {
             "arm64"
         } else {
@@ -55,6 +56,7 @@ impl Node {
             "manifest.json",
             &json!([{"Config": "config.json", "RepoTags": [name], "Layers": files}]).to_string(),
         );
+
         run_command(
             Command::new("tar")
                 .current_dir(work.path())
@@ -107,6 +109,7 @@ impl Node {
             .find(|path| path.exists())
             .expect("the package has the program");
         fs::copy(busybox, layer.join("bin/busybox")).expect("a folder of our own is writable");
+
         for program in run_command(Command::new(busybox).arg("--list"))
             .lines()
             .filter(|name| *name != "busybox")
@@ -114,6 +117,7 @@ impl Node {
             symlink("busybox", layer.join("bin").join(program))
                 .expect("a folder of our own is writable");
         }
+
         self.load_image(
             PAUSE_IMAGE,
             &json!({"Entrypoint": ["/bin/sleep", "2147483647"], "User": "65535"}),
@@ -135,6 +139,7 @@ impl Node {
     /// Loads [`PYTHON_IMAGE`].
     pub fn load_python(&self) {
         let layer = self.create_layer(PYTHON_IMAGE);
+
         let library = run_command(Command::new(PYTHON).args([
             "-c",
             "import os; print(os.path.dirname(os.__file__), end='')",
@@ -145,6 +150,7 @@ impl Node {
             .flatten()
             .map(|entry| entry.path());
         let programs: Vec<PathBuf> = modules.chain([PYTHON.into()]).collect();
+
         copy_into(
             &layer,
             list_libraries(&programs)
@@ -153,6 +159,7 @@ impl Node {
                 .chain([Path::new(PYTHON), Path::new(&library)]),
         );
         copy_base_libraries(&layer);
+
         let config = json!({"Cmd": ["python3"], "Env": ["PATH=/usr/bin:/bin", "LANG=C.UTF-8"]});
         self.load_image(
             PYTHON_IMAGE,
@@ -166,6 +173,7 @@ impl Node {
     pub fn load_desktop_python(&self, name: &str) {
         self.load_python();
         let layer = self.create_layer(name);
+
         let find = ["-name", "libnss_myhostname.so.2"];
         let module = PathBuf::from(
             run_command(
@@ -175,12 +183,14 @@ impl Node {
             )
             .trim(),
         );
+
         copy_into(
             &layer,
             list_libraries(std::slice::from_ref(&module))
                 .iter()
                 .map(Path::new),
         );
+
         let folder = layer.join(format!("lib/{}-linux-gnu", std::env::consts::ARCH));
         fs::copy(&module, folder.join(find[1])).expect("a folder of our own is writable");
         fs::create_dir_all(layer.join("etc")).expect("a folder of our own is writable");
@@ -189,6 +199,7 @@ impl Node {
             "hosts: myhostname files dns\n",
         )
         .expect("a folder of our own is writable");
+
         let config =
             json!({"Env": ["PATH=/usr/bin:/bin", "LANG=C.UTF-8", "SSL_CERT_FILE=/etc/own.pem"]});
         self.load_image(
@@ -207,6 +218,7 @@ impl Node {
     pub fn load_lab_python(&self, name: &str) {
         self.load_python();
         let layer = self.create_layer(name);
+
         run_command(
             Command::new(PYTHON)
                 .args(["-m", "venv", "--without-pip"])
@@ -219,6 +231,7 @@ impl Node {
             mkdir -p usr/local/nvidia/bin usr/local/nvidia/lib64; cd usr/local/nvidia/bin
             printf '#!/bin/sh\\necho $LD_LIBRARY_PATH\\n' >nvidia-smi; chmod +x nvidia-smi";
         run_command(Command::new("sh").args(["-ec", script]).current_dir(&layer));
+
         let config = json!({"Env": ["PATH=/opt/venv/bin:/usr/bin:/bin", "LANG=C.UTF-8"]});
         self.load_image(
             name,
@@ -259,6 +272,7 @@ impl Node {
         }
         fs::copy(program, layer.join("bin/program"))
             .unwrap_or_else(|e| panic!("{}: {e}", program.display()));
+
         let libraries = list_libraries(&[program.to_owned()]);
         copy_into(
             &layer,
@@ -267,6 +281,7 @@ impl Node {
                 .map(Path::new)
                 .chain([Path::new("/etc/ssl/certs/ca-certificates.crt")]),
         );
+
         self.load_image(
             name,
             &json!({"Entrypoint": ["/bin/program"], "User": "65532:65532"}),

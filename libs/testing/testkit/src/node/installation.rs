@@ -83,6 +83,7 @@ impl NodeInstallation {
                 cluster,
             ))
         };
+
         let (started, rabbit, s3) = tokio::join!(
             start_node,
             RabbitMq::start(1),
@@ -91,8 +92,10 @@ impl NodeInstallation {
         let (node, cluster) = started?;
         let rabbit = rabbit?;
         let s3 = s3?;
+
         let folder = Folder::new("marea");
         node.load_program(RUNNER_IMAGE, &binary("runner"));
+
         let listen = format!("127.0.0.1:{}", free_port());
         let mut command = Command::new(binary("marea"));
         command
@@ -111,6 +114,7 @@ impl NodeInstallation {
             .envs(list_settings(&rabbit, &s3));
         command.args(options.is_cluster_wide.then_some("--cluster-wide"));
         command.envs(options.variables);
+
         let marea = Process::start("marea up", command, &folder.path().join("log"));
         let installation = Self {
             marea,
@@ -121,6 +125,7 @@ impl NodeInstallation {
             s3,
             folder,
         };
+
         installation.name_broker()?;
         installation.await_ready().await;
         Some(installation)
@@ -174,6 +179,7 @@ fn list_settings(rabbit: &RabbitMq, s3: &S3) -> [(&'static str, String); 7] {
     let endpoint = s3.url().replace("127.0.0.1", LOOPBACK_ADDRESS);
     let key = s3.key();
     let secret = s3.secret();
+
     [
         ("MAREA_RUNNER_IMAGE", RUNNER_IMAGE.to_owned()),
         ("MAREA_TASK_SECRET", "0123456789abcdef".repeat(2)),

@@ -32,6 +32,7 @@ pub fn in_own_network<T: Send>(test: impl AsyncFnOnce() -> Option<T> + Send) -> 
         return None;
     };
     programs::find_programs(["ip", "nft"])?;
+
     // With the name of the test, under which it may be reported as skipped.
     let thread = std::thread::Builder::new()
         .name(std::thread::current().name().unwrap_or_default().to_owned());
@@ -63,6 +64,7 @@ pub(super) fn create_namespace() -> Option<File> {
         .stderr(Stdio::null())
         .spawn()
         .ok()?;
+
     let is_inside = BufReader::new(holder.stdout.take()?)
         .read_line(&mut String::new())
         .is_ok_and(|read| read > 0);
@@ -71,6 +73,7 @@ pub(super) fn create_namespace() -> Option<File> {
     } else {
         None
     };
+
     // Closes its input first.
     holder.wait().ok()?;
     namespace
@@ -103,11 +106,13 @@ fn configure_network() {
     run_tool("ip", &format!("link set {INTERFACE} up"));
     // Leads nowhere, but the addresses of Services need a route.
     run_tool("ip", &format!("route add default dev {INTERFACE}"));
+
     // Each network namespace has its own values.
     for setting in ["ip_forward", "conf/all/route_localnet"] {
         fs::write(format!("/proc/sys/net/ipv4/{setting}"), "1")
             .expect("root may change its namespace");
     }
+
     run_tool("nft", "add table ip testkit");
     for hook in ["prerouting", "output"] {
         run_tool(

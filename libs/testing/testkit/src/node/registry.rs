@@ -34,6 +34,7 @@ impl Registry {
             "http": {"addr": format!("127.0.0.1:{port}")},
             "auth": {"htpasswd": {"realm": "test", "path": folder.write("users", USERS)}},
         });
+
         let mut command = Command::new(program);
         command
             .arg("serve")
@@ -44,6 +45,7 @@ impl Registry {
                 http().get(format!("http://127.0.0.1:{port}/v2/")).send()
             })
             .await;
+
         Self {
             host: format!("localhost:{port}"),
             _process: process,

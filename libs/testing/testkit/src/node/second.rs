@@ -71,6 +71,7 @@ impl SecondNode {
     async fn start_with(cluster: &Kubernetes, settings: NodeSettings) -> Option<Self> {
         super::assert_own_network();
         let network = create_namespace()?;
+
         run_tool(
             "ip",
             &format!(
@@ -81,11 +82,13 @@ impl SecondNode {
         run_tool("ip", &format!("address add {GATEWAY}/24 dev second"));
         run_tool("ip", "link set second up");
         run_tool("ip", &format!("route add {POD_NETWORK} via {ADDRESS}"));
+
         let script = format!(
             "ip link set lo up; ip address add {ADDRESS}/24 dev first; ip link set first up
              ip route add default via {GATEWAY}; echo 1 >/proc/sys/net/ipv4/ip_forward"
         );
         run_script(&network, &script);
+
         let settings = NodeSettings {
             name: "second",
             address: ADDRESS,

@@ -52,6 +52,7 @@ pub(super) fn write_settings(
     } = settings;
     let own = folder.path().display();
     let plugins = programs_folder().join("conda/lib/cni");
+
     // A process without CAP_SYS_RESOURCE, as in many build machines, may not lower scores for the OOM killer.
     let containerd = format!(
         r#"version = 2
@@ -67,6 +68,7 @@ cni = {{ bin_dir = {plugins:?}, conf_dir = "{own}" }}
 "#
     );
     folder.write("containerd.toml", &containerd);
+
     let mut kubelet = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -99,11 +101,13 @@ cni = {{ bin_dir = {plugins:?}, conf_dir = "{own}" }}
         .flatten()
         .for_each(|(field, value)| kubelet[field] = value.clone());
     folder.write("kubelet.json", &kubelet.to_string());
+
     let addresses =
         json!({"type": "host-local", "subnet": pod_network, "routes": [{"dst": "0.0.0.0/0"}]});
     let network = json!({"cniVersion": "1.0.0", "name": "pods", "plugins": [{"type": "ptp", "ipam": addresses}]});
     // containerd takes the first file by name.
     folder.write("00-pods.conflist", &network.to_string());
+
     let kubeconfig = kubeconfig.display();
     folder.write(
         "Corefile",

@@ -49,12 +49,14 @@ impl ContainerFiles<'_> {
         else {
             return Ok(BTreeMap::new());
         };
+
         let maps: Api<ConfigMap> = Api::namespaced(client.clone(), &self.namespace());
         let map = maps
             .get_opt(&source.name)
             .await
             .map_err(to_text)?
             .unwrap_or_default();
+
         let texts = map
             .data
             .unwrap_or_default()
@@ -123,9 +125,11 @@ impl ContainerFiles<'_> {
             })?;
             return Ok(map.and_then(|map| map.data).unwrap_or_default());
         }
+
         let Some(reference) = &source.secret_ref else {
             return Ok(BTreeMap::new());
         };
+
         let data = self.read_secret(client, &reference.name).await?;
         check(data.is_some() || reference.optional == Some(true), || {
             format!("no Secret {}", reference.name)
@@ -148,9 +152,11 @@ impl ContainerFiles<'_> {
             Some("metadata.name") => return Ok(Some(self.pod.name_any())),
             _ => {}
         }
+
         let Some(reference) = source.and_then(|from| from.secret_key_ref.as_ref()) else {
             return Ok(variable.value.clone());
         };
+
         let data = self.read_secret(client, &reference.name).await?;
         let value = data.and_then(|mut data| data.remove(&reference.key));
         check(value.is_some() || reference.optional == Some(true), || {

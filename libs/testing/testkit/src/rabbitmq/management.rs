@@ -30,6 +30,7 @@ pub(super) async fn create_vhost(management: &str, name: &str) -> Result<(), Str
             "the process {owner:?} uses the vhost {name}; give each test a name of its own"
         ));
     }
+
     delete_vhost(management, name).await?;
     let owner = json!({"description": format!("{OWNER_PREFIX}{}", std::process::id())});
     let created = http()

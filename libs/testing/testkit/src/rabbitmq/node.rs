@@ -46,6 +46,7 @@ impl Cluster {
         let private = std::os::unix::fs::PermissionsExt::from_mode(0o400);
         std::fs::set_permissions(folder.join(".erlang.cookie"), private)
             .expect("a file of our own");
+
         let names = (0..nodes)
             .map(|number| format!("r{number}@localhost"))
             .collect();
@@ -62,6 +63,7 @@ impl Cluster {
     pub fn start(&self, number: usize) -> Node {
         let folder = self.folder.join(format!("r{number}"));
         std::fs::create_dir_all(&folder).expect("a folder of our own is writable");
+
         let amqp = free_port();
         let management = free_port();
         let metrics = free_port();
@@ -76,6 +78,7 @@ impl Cluster {
             "enabled_plugins",
             "[rabbitmq_management,rabbitmq_prometheus].\n",
         );
+
         let process = Process::start(
             &self.names[number],
             self.node_command(number, &folder),
@@ -135,6 +138,7 @@ impl Cluster {
              cluster_partition_handling = pause_minority\n\
              net_ticktime = 15\n"
         );
+
         for (number, name) in self.names.iter().enumerate() {
             writeln!(
                 config,
@@ -143,6 +147,7 @@ impl Cluster {
             )
             .expect("a String takes all that is written");
         }
+
         config + &self.settings
     }
 }

@@ -29,6 +29,7 @@ impl RabbitMq {
         let port = free_port();
         let management = free_port();
         let files = TlsFiles::create(folder.path());
+
         let settings = format!(
             "listeners.ssl.1 = 127.0.0.1:{port}\n\
              management.ssl.ip = 127.0.0.1\n\
@@ -36,12 +37,14 @@ impl RabbitMq {
             encode_options("ssl_options", &files),
             encode_options("management.ssl", &files)
         );
+
         let broker = Self::start_nodes(1, folder, &settings).await?;
         // This listener starts last.
         broker
             .process(0)
             .await_ready(START_TIMEOUT, || TcpStream::connect(("127.0.0.1", port)))
             .await;
+
         let url = format!("amqps://guest:guest@localhost:{port}/%2f");
         Some((
             broker,

@@ -38,6 +38,7 @@ async fn read_element(
     connection.read_line(&mut head).await?;
     let (kind, rest) = head.trim_end().split_at_checked(1).unwrap_or_default();
     let size = rest.parse::<usize>();
+
     match (kind, size) {
         ("*", Ok(elements)) => return Ok(elements),
         ("$", Ok(size)) => {

@@ -65,6 +65,7 @@ impl RedisServer {
             "redis-server"
         };
         let [program] = programs::find_programs([name])?;
+
         let port = free_port();
         let mut command = Command::new(program);
         command.current_dir(folder.path()).args([
@@ -76,10 +77,12 @@ impl RedisServer {
             "",
         ]);
         add_options(&mut command);
+
         let process = Process::start(format!("redis {port}"), command, &folder.path().join("log"));
         process
             .await_ready(START_TIMEOUT, || resp::send_command(port, &["PING"]))
             .await;
+
         Some(Self {
             port,
             _process: process,

@@ -52,6 +52,7 @@ impl RedisCluster {
             !self.processes.is_empty(),
             "the lock does not reach other tests; move slots in a cluster of your own"
         );
+
         let lock = self.slot_moves.lock().await;
         let slot = self.ask_any_node(&["CLUSTER", "KEYSLOT", key]).await?;
         let masters = self.list_masters(&slot).await?;
@@ -59,6 +60,7 @@ impl RedisCluster {
             .iter()
             .find(|master| master.owns_slot)
             .ok_or_else(|| format!("slot {slot} has no master"))?;
+
         let others = masters.iter().filter(|master| !master.owns_slot);
         let next = others.min_by_key(|master| {
             (
@@ -67,6 +69,7 @@ impl RedisCluster {
             )
         });
         let to = next.ok_or("the cluster has only one master")?;
+
         self.ask(
             to.node,
             &["CLUSTER", "SETSLOT", &slot, "IMPORTING", &from.id],
@@ -77,6 +80,7 @@ impl RedisCluster {
             &["CLUSTER", "SETSLOT", &slot, "MIGRATING", &to.id],
         )
         .await?;
+
         Ok(SlotMove {
             cluster: self,
             slot,
@@ -89,12 +93,14 @@ impl RedisCluster {
     async fn list_masters(&self, slot: &str) -> Result<Vec<Master>, String> {
         let number: u16 = slot.parse().map_err(|_| format!("not a slot: {slot}"))?;
         let mut masters = Vec::new();
+
         for node in (0..NODE_COUNT).filter(|node| self.is_running(*node)) {
             let view = self.ask(node, &["CLUSTER", "NODES"]).await?;
             let own = view.lines().find(|line| line.contains("myself,master"));
             let Some(fields) = own.map(|line| line.split(' ').collect::<Vec<_>>()) else {
                 continue;
             };
+
             masters.push(Master {
                 node,
                 id: fields[0].to_owned(),
@@ -105,6 +111,7 @@ impl RedisCluster {
                 is_importing: view.contains(&format!("[{slot}-<-")),
             });
         }
+
         Ok(masters)
     }
 }
@@ -127,6 +134,7 @@ impl SlotMove<'_> {
             if keys.is_empty() {
                 return Ok(());
             }
+
             let mut command = vec![
                 "MIGRATE",
                 "127.0.0.1",

@@ -13,6 +13,7 @@ pub async fn run(task: &Task) -> Result<()> {
     let results: HashSet<Path> = pieces
         .map(|start| task.run.clone().join(start.to_string()))
         .collect();
+
     let mut stored = HashSet::new();
     while !results.is_subset(&stored) {
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -23,11 +24,13 @@ pub async fn run(task: &Task) -> Result<()> {
             .try_collect()
             .await?;
     }
+
     let mut primes = 0;
     for result in &results {
         let count = task.storage.get(result).await?.bytes().await?;
         primes += std::str::from_utf8(&count)?.parse::<usize>()?;
     }
+
     let text = format!("{primes} primes below {}\n", task.limit);
     task.storage
         .put(&task.folder.clone().join("result.txt"), text.into())

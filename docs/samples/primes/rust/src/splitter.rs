@@ -10,6 +10,7 @@ pub async fn run(task: &Task) -> Result<()> {
     task.channel
         .queue_purge("work".into(), QueuePurgeOptions::default())
         .await?;
+
     task.channel
         .confirm_select(ConfirmSelectOptions::default())
         .await?;
@@ -32,5 +33,6 @@ pub async fn run(task: &Task) -> Result<()> {
             "the broker has not stored the message {start}"
         );
     }
+
     Ok(())
 }

@@ -30,6 +30,7 @@ impl Task {
     pub async fn connect() -> Result<Self> {
         let read =
             |name: &str| env::var(name).with_context(|| format!("the variable {name} is missing"));
+
         let properties =
             ConnectionProperties::default().with_connection_name(read("HOSTNAME")?.into());
         let connection = connect_with_retries(&read("AMQP_URL")?, properties).await?;
@@ -41,10 +42,12 @@ impl Task {
                 FieldTable::default(),
             )
             .await?;
+
         // The storage may have no TLS inside the cluster.
         let options = env::vars().chain([("AWS_ALLOW_HTTP".to_owned(), "true".to_owned())]);
         let (storage, folder) =
             object_store::parse_url_opts(&read("STORAGE_URL")?.parse()?, options)?;
+
         Ok(Self {
             channel,
             storage,

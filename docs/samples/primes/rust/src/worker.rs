@@ -19,6 +19,7 @@ pub async fn run(task: &Task) -> Result<()> {
         .channel
         .basic_consume("work".into(), "".into(), options, arguments)
         .await?;
+
     while let Some(message) =
         tokio::select! { biased; _ = terminate.recv() => None, next = pieces.next() => next }
     {
@@ -28,6 +29,7 @@ pub async fn run(task: &Task) -> Result<()> {
         let primes = numbers
             .filter(|n| (2..).take_while(|d| d * d <= *n).all(|d| n % d != 0))
             .count();
+
         task.storage
             .put(
                 &task.run.clone().join(start.to_string()),
@@ -36,5 +38,6 @@ pub async fn run(task: &Task) -> Result<()> {
             .await?;
         message.ack(BasicAckOptions::default()).await?;
     }
+
     Ok(())
 }

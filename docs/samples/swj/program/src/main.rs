@@ -95,9 +95,11 @@ async fn main() -> ExitCode {
         reason = "ring has no post-quantum algorithms, but keeps the program small"
     )]
     let _ = rustls::crypto::ring::default_provider().install_default();
+
     let Cli { role, settings } = Cli::parse();
     let began = Instant::now();
     let mut attempts = 0;
+
     loop {
         let done = match role {
             Role::Split => roles::split(&settings).await,
@@ -107,6 +109,7 @@ async fn main() -> ExitCode {
         let Err(error) = done else {
             return ExitCode::SUCCESS;
         };
+
         eprintln!("error: {error:#}");
         attempts += 1;
         let awaits_server = is_server_error(&error) && began.elapsed() < CONNECTION_TIME;

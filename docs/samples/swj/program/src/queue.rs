@@ -33,12 +33,14 @@ impl Queues {
             cfg!(feature = "tls") || !encrypted,
             "amqps:// requires a build with the feature `tls`"
         );
+
         // The name of the pod. By this name, an autoscaler finds the pods that hold a chunk.
         let name = std::env::var("HOSTNAME").unwrap_or_else(|_| "swj".to_owned());
         let properties = ConnectionProperties::default().with_connection_name(name.into());
         let connection = Connection::connect(&settings.amqp_url, properties)
             .await
             .context("no broker")?;
+
         let channel = connection.create_channel().await?;
         channel
             .confirm_select(ConfirmSelectOptions::default())
@@ -46,6 +48,7 @@ impl Queues {
         channel
             .basic_qos(PREFETCH, BasicQosOptions::default())
             .await?;
+
         let prefix = settings
             .run()
             .map_or_else(String::new, |run| format!("swj.{run}."));
@@ -54,6 +57,7 @@ impl Queues {
             channel,
             prefix,
         };
+
         for queue in ["work", "done"] {
             let mut arguments = FieldTable::default();
             arguments.insert(
@@ -66,6 +70,7 @@ impl Queues {
                 .queue_declare(name, QueueDeclareOptions::durable(), arguments)
                 .await?;
         }
+
         Ok(queues)
     }
 

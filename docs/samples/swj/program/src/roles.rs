@@ -33,6 +33,7 @@ pub async fn split(settings: &Settings) -> Result<()> {
         )
         .await?;
     let plan: SplitSettings = store.get("plan").await?.context("the plan is gone")?;
+
     let queues = Queues::connect(settings).await?;
     let stored = store.list_results().await?;
     let missing = (0..plan.chunks).filter(|chunk| !stored.contains(chunk));
@@ -41,6 +42,7 @@ pub async fn split(settings: &Settings) -> Result<()> {
         .buffer_unordered(MAX_CONCURRENT_REQUESTS)
         .try_collect::<()>()
         .await?;
+
     println!("split {} samples into {} chunks", plan.samples, plan.chunks);
     Ok(())
 }
@@ -89,6 +91,7 @@ pub async fn join(settings: &Settings) -> Result<()> {
     let store = Store::open(settings)?;
     let queues = Queues::connect(settings).await?;
     let plan = await_results(&store, queues.consume("done").await?).await?;
+
     let results: Vec<ChunkResult> = stream::iter(0..plan.chunks)
         .map(async |chunk| {
             store
@@ -99,8 +102,10 @@ pub async fn join(settings: &Settings) -> Result<()> {
         .buffered(MAX_CONCURRENT_REQUESTS)
         .try_collect()
         .await?;
+
     let summary = format!("from {} samples in {} chunks", plan.samples, plan.chunks);
     let (pi, picture) = tokio::task::spawn_blocking(move || plan.join(&results)).await??;
+
     store.replace_file("sum", serde_json::to_vec(&pi)?).await?;
     // Last, because it shows that the computation is complete.
     store.replace_file("result.png", picture).await?;
@@ -121,6 +126,7 @@ async fn await_results(store: &Store, mut done: Consumer) -> Result<SplitSetting
         {
             return Ok(plan);
         }
+
         // Listing thousands of results takes the store a while, so they are not counted as long as reports arrive.
         for _ in 0..missing {
             let Ok(report) = tokio::time::timeout(CHECK_INTERVAL, done.next()).await else {

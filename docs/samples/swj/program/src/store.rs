@@ -25,12 +25,14 @@ impl Store {
         let url = url
             .parse()
             .with_context(|| format!("`{url}` is not a URL such as s3://bucket/prefix"))?;
+
         // By default, the client refuses endpoints without TLS.
         let is_plain =
             std::env::var("AWS_ENDPOINT_URL").is_ok_and(|endpoint| endpoint.starts_with("http://"));
         let allow_http = is_plain.then(|| ("AWS_ALLOW_HTTP".to_owned(), "true".to_owned()));
         let (store, folder) =
             object_store::parse_url_opts(&url, std::env::vars().chain(allow_http))?;
+
         let enter = |folder: Path, name: Option<&str>| {
             name.into_iter().fold(folder, |path, name| path.join(name))
         };

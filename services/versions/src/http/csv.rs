@@ -1,5 +1,6 @@
 //! The board as CSV, one line per cell.
 
+use document::csv::{csv_line, escape_formula};
 use version_board::{Name, VersionBoard, VersionCell};
 
 #[cfg(test)]
@@ -16,9 +17,9 @@ pub fn encode_board(board: &VersionBoard) -> String {
             .iter()
             .filter_map(|column| Some((&column.name, row.cells.get(&column.name)?)));
         for (environment, cell) in in_order {
-            let fields =
-                list_fields(&row.name, environment, cell).map(|field| escape_field(&field));
-            csv.push_str(&fields.join(","));
+            let fields = list_fields(&row.name, environment, cell);
+            let fields = fields.each_ref().map(|field| escape_formula(field));
+            csv.push_str(&csv_line(fields.iter().map(AsRef::as_ref)));
             csv.push_str("\r\n");
         }
     }
@@ -44,19 +45,4 @@ fn list_fields(service: &Name, environment: &Name, cell: &VersionCell) -> [Strin
         cell.text.clone(),
         text(&cell.link),
     ]
-}
-
-fn escape_field(field: &str) -> String {
-    // Spreadsheets run a text that begins like this as a formula.
-    let is_formula = field.starts_with(['=', '+', '-', '@', '\t', '\r']);
-    let field = if is_formula {
-        format!("'{field}")
-    } else {
-        field.to_owned()
-    };
-    if field.contains([',', '"', '\n', '\r']) {
-        format!("\"{}\"", field.replace('"', "\"\""))
-    } else {
-        field
-    }
 }

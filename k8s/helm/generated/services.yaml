@@ -221,6 +221,13 @@ data:
         # Does not retry with another replica: the first one may have counted the ballot. Clients retry with the same id.
         proxy_next_upstream off;
 
+        # A service has no pod, or does not answer.
+        error_page 502 504 @unavailable;
+        location @unavailable {
+          default_type text/html;
+          return 502 '<!doctype html><html lang="en"><meta name="viewport" content="width=device-width"><meta name="color-scheme" content="light dark"><title>Service unavailable</title><main style="max-width:42rem;margin:3rem auto;padding:0 1rem;font:1rem/1.5 system-ui"><h1>Service unavailable</h1><p>A part of Marea is not responding. Reload this page in a moment.</p><p><a href="/">Overview</a></p></main>';
+        }
+
         # The services ignore slashes at the end of a path, so each location has to match them too. nginx merges several
         # into one. A `rewrite` would also decode the %2F in names of scaling rules.
         location / { proxy_pass http://console; }

@@ -99,6 +99,7 @@ pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> 
         .route("/internal/limits/{tenant}", get(run_control::read_limits))
         .route("/internal/capabilities", post(lookup::read_capabilities))
         .route("/internal/served-kinds", post(lookup::list_served_kinds))
+        .route("/internal/object", post(diagnostics::read_live_object))
         .route("/internal/lookup", post(lookup::look_up))
         .route("/internal/namespaces", post(tenants::read_namespaces))
         .route("/internal/left-objects", post(tenants::find_left_objects))

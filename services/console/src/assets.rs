@@ -45,6 +45,7 @@ pub static SYSTEM_STYLES: LazyLock<Asset> = LazyLock::new(|| {
 pub static LIVE_SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
     let script = concat!(
         include_str!("assets/live.js"),
+        include_str!("assets/ages.js"),
         include_str!("assets/chart.js")
     );
     Asset::new("live.js", "text/javascript; charset=utf-8", script)

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use axum::{
     Extension,
     extract::Request,
-    http::{StatusCode, Uri, header, uri::PathAndQuery},
+    http::{StatusCode, Uri, uri::PathAndQuery},
     middleware::Next,
     response::{IntoResponse, Redirect, Response},
 };
-use client::Error;
+use client::{Error, ProblemDetails, Refusal};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::{page, session::read_account};
+use crate::{account::Account, page::Failure, session::read_account};
 
 /// An error that is answered with a page. `show_errors` renders it, because the page depends on the request.
 #[derive(Debug)]
@@ -30,82 +30,127 @@ impl IntoResponse for PageError {
     }
 }
 
-/// Renders the page of each [`PageError`]. Without a valid token, redirects to the login page.
+impl PageError {
+    /// Creates a refusal of the page's own.
+    pub fn refuse(status: u16, detail: impl ToString) -> Self {
+        let body = ProblemDetails {
+            status,
+            detail: detail.to_string(),
+            ..ProblemDetails::default()
+        };
+        Self(Error::Refused(Box::new(Refusal {
+            body,
+            ..Refusal::default()
+        })))
+    }
+}
+
+/// What an error page needs to know about its request.
+struct FailedRequest {
+    uri: Uri,
+    is_form: bool,
+    /// Page with the link or the form.
+    earlier_page: Option<String>,
+    signed_in: Option<Account>,
+}
+
+impl FailedRequest {
+    /// Returns the page of an error. Without a valid token, redirects to the login page.
+    fn show_error(&self, error: &Error) -> Response {
+        match error {
+            Error::Refused(refusal) if refusal.body.status == 401 => {
+                let own_page = self.uri.path_and_query().map(PathAndQuery::as_str);
+                let wanted = if self.is_form {
+                    self.earlier_page.as_deref()
+                } else {
+                    own_page
+                };
+                Redirect::to(&login_address(wanted)).into_response()
+            }
+            Error::Refused(refusal) => {
+                let ProblemDetails {
+                    status,
+                    title,
+                    detail,
+                    errors,
+                    ..
+                } = &refusal.body;
+                let text = if detail.is_empty() { title } else { detail };
+                // The API's hint names a request. The page has links instead.
+                let text = text
+                    .split_once("; GET /")
+                    .map_or(text.as_str(), |(reason, _)| reason);
+
+                self.respond(Failure {
+                    errors,
+                    ..Failure::new(*status, text)
+                })
+            }
+            Error::Name { .. } => self.respond(Failure::new(404, "This page does not exist.")),
+            error => {
+                tracing::warn!(%error, "request to Marea's API failed");
+                let text = "Marea's API is not responding. Nothing is lost; try again in a moment.";
+
+                // A reload does not send a form again, and some forms have an address without a page.
+                self.respond(Failure {
+                    reloads: !self.is_form,
+                    ..Failure::new(502, text)
+                })
+            }
+        }
+    }
+
+    /// Returns the page for a request whose address or form could not be parsed.
+    fn show_rejection(&self, status: StatusCode) -> Response {
+        let text = match self.uri.query() {
+            _ if self.is_form => {
+                "The form is incomplete or out of date. Open its page again.".to_owned()
+            }
+            Some(query) => format!("This page does not understand `?{query}` in its address."),
+            None => "The address of this page is incomplete or damaged.".to_owned(),
+        };
+        let has_query = !self.is_form && self.uri.query().is_some();
+
+        self.respond(Failure {
+            plain_page: has_query.then(|| self.uri.path()),
+            ..Failure::new(status.as_u16(), &text)
+        })
+    }
+
+    fn respond(&self, failure: Failure<'_>) -> Response {
+        let status = StatusCode::from_u16(failure.status).unwrap_or(StatusCode::BAD_GATEWAY);
+        let failure = Failure {
+            earlier_page: self.earlier_page.as_deref(),
+            ..failure
+        };
+        (status, failure.render(self.signed_in.as_ref())).into_response()
+    }
+}
+
+/// Renders the page of each [`PageError`], and of each rejection of an extractor.
 pub async fn show_errors(request: Request, next: Next) -> Response {
-    let wanted = find_wanted_page(&request);
-    let signed_in = read_account(request.headers());
-    // A reload does not send a form again, and some forms have an address without a page.
-    let can_reload = request.method().is_safe();
+    let failed = FailedRequest {
+        uri: request.uri().clone(),
+        is_form: !request.method().is_safe(),
+        earlier_page: bootstrap::http::find_earlier_page(request.headers()),
+        signed_in: read_account(request.headers()),
+    };
     let mut response = next.run(request).await;
-    match response.extensions_mut().remove::<Arc<Error>>() {
-        Some(error) => render_error(&error, wanted.as_ref(), can_reload, signed_in.as_deref()),
-        None => response,
-    }
-}
 
-/// Returns the address to open after a login: that of the request, or of the page whose form was sent.
-fn find_wanted_page(request: &Request) -> Option<PathAndQuery> {
-    if request.method().is_safe() {
-        return request.uri().path_and_query().cloned();
+    if let Some(error) = response.extensions_mut().remove::<Arc<Error>>() {
+        return failed.show_error(&error);
     }
-    let form_page = Uri::try_from(request.headers().get(header::REFERER)?.as_bytes()).ok()?;
-    form_page.into_parts().path_and_query
-}
-
-fn render_error(
-    error: &Error,
-    wanted: Option<&PathAndQuery>,
-    can_reload: bool,
-    signed_in: Option<&str>,
-) -> Response {
-    match error {
-        Error::Refused(refusal) if refusal.body.status == 401 => {
-            Redirect::to(&login_address(wanted)).into_response()
-        }
-        Error::Refused(refusal) => {
-            let status =
-                StatusCode::from_u16(refusal.body.status).unwrap_or(StatusCode::BAD_GATEWAY);
-            let text = if refusal.body.detail.is_empty() {
-                &refusal.body.title
-            } else {
-                &refusal.body.detail
-            };
-            // The API's hint names a request. The page has links instead.
-            let text = text
-                .split_once("; GET /")
-                .map_or(text.as_str(), |(reason, _)| reason);
-            (
-                status,
-                page::failure(
-                    status.as_u16(),
-                    text,
-                    &refusal.body.errors,
-                    false,
-                    signed_in,
-                ),
-            )
-                .into_response()
-        }
-        Error::Name { .. } => (
-            StatusCode::NOT_FOUND,
-            page::failure(404, "This page does not exist.", &[], false, signed_in),
-        )
-            .into_response(),
-        error => {
-            tracing::warn!(%error, "request to Marea's API failed");
-            let text = "Marea's API is not responding. Nothing is lost; try again in a moment.";
-            (
-                StatusCode::BAD_GATEWAY,
-                page::failure(502, text, &[], can_reload, signed_in),
-            )
-                .into_response()
-        }
+    if response.status().is_client_error()
+        && bootstrap::http::has_media_type(response.headers(), &["text/plain"])
+    {
+        return failed.show_rejection(response.status());
     }
+    response
 }
 
 /// Returns the address of the login page, which then leads to the wanted page. Without one, it leads to the overview.
-fn login_address(wanted: Option<&PathAndQuery>) -> String {
-    match wanted.map(PathAndQuery::as_str) {
+fn login_address(wanted: Option<&str>) -> String {
+    match wanted {
         None | Some("/") => "/login".to_owned(),
         Some(wanted) => format!(
             "/login?next={}",

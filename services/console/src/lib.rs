@@ -23,6 +23,7 @@
 //!
 //! Without scripts, the whole page reloads after the time in `Frame::refresh`.
 
+mod account;
 mod assets;
 mod compression;
 mod error;
@@ -33,6 +34,7 @@ pub mod page;
 mod session;
 mod time;
 
+pub use account::Account;
 use anyhow::Context as _;
 use axum::{
     Router,
@@ -181,6 +183,7 @@ pub fn routes_in_process(
             get(handlers::task_events::stream_changes),
         )
         .route("/tasks/{id}/manifests", get(handlers::task::show_manifests))
+        .route("/tasks/{id}/object", get(handlers::object::show_page))
         .route("/tasks/{id}/history", get(handlers::task::show_history))
         .route("/tasks/{id}/result", get(handlers::result::send_result))
         .route("/tasks/{id}/diff", get(handlers::revision_diff::show_page))
@@ -233,12 +236,12 @@ pub fn routes_in_process(
             get(handlers::provider_login::complete_login),
         )
         .route("/logout", post(handlers::login::log_out))
-        .layer(from_fn(error::show_errors))
         // A multipart form is larger than its files, because each part has headers.
         .layer(DefaultBodyLimit::max(
             task_model::limits::MAX_BODY_BYTES + (64 << 10),
         ))
         .layer(from_fn(session::reject_foreign_forms))
+        .layer(from_fn(error::show_errors))
         .layer(from_fn(headers::add_security_headers))
         .merge(assets::asset_routes())
         .layer(compression::compress_texts())

@@ -12,8 +12,10 @@ mod contests;
 mod costs;
 mod dashboard;
 mod embedded;
+mod failure;
 mod frame;
 mod health;
+mod live_object;
 mod login;
 mod logs;
 mod manifests;
@@ -52,14 +54,15 @@ mod vote;
 pub use audit::{audit, audit_live};
 pub use ballots::{BallotLog, FILTERS, ballots, is_reserved, render_secret_log};
 pub use chart::{Period, PeriodQuery};
-pub use confirm::{confirm_delete, confirm_revert};
+pub use confirm::{RevertPage, confirm_delete, confirm_revert};
 pub use contest::{announce_contest, contest, contest_live};
 pub use contest_content::{ContestLayout, ContestPage};
 pub use contests::{CONTESTS_PER_PAGE, ContestList, ListedContest, contests, contests_live};
 pub use costs::render_costs;
 use document::amounts::{format_count, format_number};
-pub use frame::failure;
+pub use failure::Failure;
 pub use health::health_word;
+pub use live_object::render_live_object;
 pub use login::{LoginPage, render_login, render_tenant_choice};
 pub use logs::{LogPart, join_lines, logs, logs_live};
 pub use manifests::{RevisionManifests, manifests};
@@ -75,10 +78,13 @@ pub use releases::{
 };
 pub use result::{PreviewContent, ResultPreview};
 pub use revision_diff::{RevisionPair, revision_diff};
+pub use revision_options::{CONFIRM_PRUNE_LABEL, PRUNE_VOLUMES_LABEL, TAKE_OVER_LABEL};
 pub use revisions::{HISTORY_PAGE_SIZE, MAX_REVISIONS, task_history};
 pub use rule::{RuleDetails, rule, rule_live};
 pub use rules::{rule_path, rules, rules_live};
-pub use run::{ListedRun, RunView, find_picture_type, local_run, piece_table, run_live};
+pub use run::{
+    ListedRun, MAX_LISTED_RUNS, RunView, find_picture_type, local_run, piece_table, run_live,
+};
 pub use run_form::{
     LastRun, RunForm,
     command::{COMMAND_PATH, render_command_form},

@@ -12,13 +12,13 @@ mod tests;
 /// Renders how long ago a time was, with the exact time as a tooltip.
 pub fn render_age(then: Timestamp, now: Timestamp) -> Html {
     let exact = format_exact(then);
-    html! { time datetime=(then) title=(exact) { (format_length(now.duration_since(then))) " ago" } }
+    html! { time datetime=(then) title=(exact) data-relative="past" { (format_length(now.duration_since(then))) " ago" } }
 }
 
 /// Renders how long it is until a time, with the exact time as a tooltip.
 pub fn render_time_left(then: Timestamp, now: Timestamp) -> Html {
     let exact = format_exact(then);
-    html! { time datetime=(then) title=(exact) { "in " (format_length(then.duration_since(now))) } }
+    html! { time datetime=(then) title=(exact) data-relative="future" { "in " (format_length(then.duration_since(now))) } }
 }
 
 /// Renders a time that the script shows in the reader's zone.
@@ -33,7 +33,7 @@ pub fn format_exact(then: Timestamp) -> String {
         .to_string()
 }
 
-/// Formats a duration in its largest unit.
+/// Formats a duration in its largest unit. `assets/ages.js` does the same while the page is open.
 fn format_length(duration: SignedDuration) -> String {
     let seconds = duration.as_secs().max(0);
     let (number, unit) = match seconds {

@@ -14,7 +14,7 @@ use task_model::{
     Revision,
     access::Scope,
     api::Accepted,
-    trial::{APPROVAL_NOTE, TRIAL_NOTE, TrialStep},
+    trial::{APPROVAL_NOTE, CanaryApproval, TRIAL_NOTE, TrialStep},
 };
 use utoipa::IntoParams;
 
@@ -93,9 +93,16 @@ pub async fn approve_canary(
         None => return Err(no_canary(&format!("revision {revision} has started none"))),
     }
 
-    records
-        .put_note(&key, revision, APPROVAL_NOTE, &caller.actor)
-        .await?;
+    let earlier: Option<CanaryApproval> = records.read_note(&key, revision, APPROVAL_NOTE).await?;
+    if earlier.is_none() {
+        let approval = CanaryApproval {
+            actor: caller.actor.clone(),
+            time: Some(jiff::Timestamp::now()),
+        };
+        records
+            .put_note(&key, revision, APPROVAL_NOTE, &approval)
+            .await?;
+    }
     Ok(respond_accepted(Accepted::new(
         &command,
         task_model::State::ApplyingInCluster,

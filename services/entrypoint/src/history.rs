@@ -10,7 +10,7 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{StreamExt as _, TryStreamExt as _, future::try_join_all, stream};
 use serde::Deserialize;
 use task_history::{FindError, History, read_facts};
 use task_model::{
@@ -22,7 +22,7 @@ use task_model::{
 };
 use utoipa::IntoParams;
 
-use crate::{EntrypointService, error_responses::AmbiguousId};
+use crate::{EntrypointService, error_responses::AmbiguousId, release_acts::read_acts_and_failure};
 
 /// Revisions per page by default.
 const DEFAULT_LIMIT: usize = 20;
@@ -46,7 +46,8 @@ pub struct HistoryQuery {
 
 /// List the revisions of a task
 ///
-/// Returns time, sender, state, changed images, commit and message of each revision, newest first.
+/// Returns time, sender, state, changed images, commit and message of each revision, newest first. Also says who has
+/// approved, aborted or reverted it, and why it has failed.
 #[utoipa::path(
     get, path = "/yaml/{id}/history", tag = "tasks", operation_id = "list_history",
     params(("id" = String, Path, description = "Id or name of the task, or the end of its id."), HistoryQuery),
@@ -96,9 +97,14 @@ pub async fn list_history(
     let listed: Vec<_> = below.take(limit).collect();
 
     let images = read_images(&history, &status, &listed).await?;
+    let all_acts = try_join_all(listed.iter().map(|revision| {
+        read_acts_and_failure(&context.records, &key, &history, &status, revision)
+    }))
+    .await?;
+
     let mut token_names = BTreeMap::new();
     let mut revisions = Vec::new();
-    for revision in listed {
+    for (revision, (mut acts, failure)) in listed.into_iter().zip(all_acts) {
         let actor = match &revision.actor {
             Some(actor) => actor.clone(),
             None => history
@@ -107,11 +113,13 @@ pub async fn list_history(
                 .map(|command| command.actor)
                 .unwrap_or_default(),
         };
-        if !token_names.contains_key(&actor) {
-            token_names.insert(
-                actor.clone(),
-                context.records.read_token_note(&actor).await?,
-            );
+        for actor in acts.iter().map(|act| &act.actor).chain([&actor]) {
+            if !token_names.contains_key(actor) {
+                token_names.insert(actor.clone(), context.records.read_token_note(actor).await?);
+            }
+        }
+        for act in &mut acts {
+            act.token_name = token_names[&act.actor].clone();
         }
 
         let earlier = find_predecessor(&status, revision).and_then(|earlier| images.get(&earlier));
@@ -132,6 +140,8 @@ pub async fn list_history(
                 earlier.map_or(&[], Vec::as_slice),
                 own.map_or(&[], Vec::as_slice),
             ),
+            acts,
+            failure,
             provenance: status.find_provenance(revision),
         });
     }

@@ -33,6 +33,7 @@ mod purge;
 mod queue;
 mod quota;
 mod read;
+mod release_acts;
 mod replace;
 mod request_files;
 mod reserved_tenants;

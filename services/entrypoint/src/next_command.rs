@@ -22,6 +22,7 @@ use crate::{
     lasting_options::inherit_options,
     parameters::{read_idempotency_key, read_if_match},
     plan::PlanSubject,
+    release_acts::{add_approver, note_failure},
     target::resolve_target,
 };
 
@@ -165,6 +166,7 @@ impl EntrypointService {
             command.options.upgrade = last.options.upgrade
                 || (is_new && Box::pin(self.is_moving_in(&origin.caller, &command)).await?);
             self.set_lifetime(&mut command).await?;
+            add_approver(&self.context.records, &mut command).await?;
             let command = Command {
                 idempotency: next.idempotency_key.as_deref().map(hash_key),
                 ..command
@@ -174,6 +176,7 @@ impl EntrypointService {
                 self.replace_secrets(key, values).await?;
             }
             if self.store_command(&command).await? {
+                Box::pin(note_failure(&self.context, key)).await;
                 return self.publish_and_wait(&command).await;
             }
 

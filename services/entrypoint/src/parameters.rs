@@ -234,6 +234,7 @@ impl SubmitQuery {
         Ok(Options {
             delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?,
             provenance: check_provenance(Provenance {
+                approved_by: String::new(),
                 chart: self.chart.clone(),
                 commit,
                 uncommitted,
@@ -326,6 +327,7 @@ impl ReplaceQuery {
         Ok(Options {
             delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?,
             provenance: check_provenance(Provenance {
+                approved_by: String::new(),
                 chart: self.chart.clone(),
                 commit,
                 uncommitted,

@@ -17,8 +17,11 @@ use jiff::Timestamp;
 use serde::Serialize;
 use task_history::{FindError, History};
 use task_model::{
-    Action, Command, Problem, Revision, SourceFile, TaskId, TaskName, access::Scope, api::Form,
-    fact::CommandKind, record::RenderedObject,
+    Action, Command, Problem, Revision, SourceFile, TaskId, TaskName,
+    access::Scope,
+    api::{FileOptions, Form},
+    fact::CommandKind,
+    record::RenderedObject,
 };
 use utoipa::ToSchema;
 
@@ -56,6 +59,8 @@ pub enum Content {
     Source {
         /// Submitted files; without comments if a file contains a Secret.
         files: Vec<SourceFile>,
+        /// Options that were sent with them.
+        options: FileOptions,
     },
     /// `form=rendered`.
     Rendered {
@@ -169,6 +174,7 @@ async fn read_content(
         Form::Source => {
             let (source, _) = history.follow_reverts(command.clone()).await?;
             Ok(Content::Source {
+                options: FileOptions::from(&source.options),
                 files: redact_files(take_files(source)?),
             })
         }
@@ -214,7 +220,7 @@ fn not_available(revision: Revision, what: &str) -> HttpError {
 impl Content {
     fn into_yaml(self) -> String {
         match self {
-            Self::Source { files } => files.into_iter().map(format_document).collect(),
+            Self::Source { files, .. } => files.into_iter().map(format_document).collect(),
             Self::Rendered { objects, .. } => objects
                 .iter()
                 .map(|o| format!("---\n{}", manifests::to_yaml(&o.manifest)))

@@ -1,7 +1,9 @@
 //! `POST /yaml`: submits a new task.
 
 use axum::{
+    Json,
     extract::{Request, State},
+    response::IntoResponse as _,
     response::Response,
 };
 use bootstrap::{Caller, HttpError, http::Query};
@@ -17,9 +19,11 @@ use crate::{
     accepted::respond_accepted,
     command::Origin,
     error_responses::{BodyErrors, CommandErrors, CreationErrors, ManifestErrors},
+    idempotency::hash_key,
     idempotency::{explain_removed_request, hash_request},
     parameters::{SubmitQuery, read_idempotency_key},
     plan::{DryRunResult, PlanSubject},
+    release_acts::add_approver,
     request_files::read_files,
 };
 
@@ -161,6 +165,7 @@ impl EntrypointService {
         command.options.upgrade = Box::pin(self.is_moving_in(&origin.caller, &command)).await?;
         command.name = self.claim_task_name(&tenant.name, task.name, id).await?;
         self.set_lifetime(&mut command).await?;
+        add_approver(&self.context.records, &mut command).await?;
 
         if let Some(values) = &task.secrets {
             self.replace_secrets(&command.key(), values).await?;
@@ -183,7 +188,25 @@ impl EntrypointService {
     }
 
     /// Returns the changes that a new task would make. Fails if [`EntrypointService::store_task`] would refuse it.
+    /// A request whose idempotency key already has a task changes nothing.
     pub async fn plan_task(&self, caller: &Caller, task: NewTask) -> Result<Response, HttpError> {
+        let key = task.idempotency_key.as_deref().map(hash_key);
+        let plan = self.plan_new_task(caller, task).await;
+
+        // After the plan, which may have seen the objects of a concurrent request with this key.
+        let records = &self.context.records;
+        if let Some(key) = key
+            && records
+                .find_idempotent_task(&caller.tenant.name, &key)
+                .await?
+                .is_some()
+        {
+            return Ok(Json(serde_json::json!({ "objects": [], "problems": [] })).into_response());
+        }
+        plan
+    }
+
+    async fn plan_new_task(&self, caller: &Caller, task: NewTask) -> Result<Response, HttpError> {
         self.check_quota(&caller.tenant).await?;
         if let Some(name) = &task.name {
             self.check_task_name(&caller.tenant.name, name).await?;

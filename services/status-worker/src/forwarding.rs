@@ -1,4 +1,4 @@
-//! `GET /status/{id}/why` and `…/logs`, which forward the request to cluster-applier.
+//! `GET /status/{id}/why`, `…/object` and `…/logs`, which forward the request to cluster-applier.
 
 use axum::{extract::State, http::HeaderMap, response::Response};
 use bootstrap::{
@@ -11,12 +11,12 @@ use bootstrap::{
 };
 use serde::Serialize;
 use task_history::FindError;
-use task_model::{TaskKey, access::Scope};
+use task_model::{TaskKey, access::Scope, api::LiveObject};
 
 use crate::{
     StatusService,
     error_responses::{AmbiguousId, Busy},
-    parameters::{ExplanationQuery, LogQuery},
+    parameters::{ExplanationQuery, LogQuery, ObjectQuery},
 };
 
 /// Body of `POST /internal/why`.
@@ -61,6 +61,39 @@ pub async fn explain_health(
             },
         )
         .await
+}
+
+/// Get an object as the cluster has it
+///
+/// Returns its live fields without the values of Secrets, its pods with their ages and restarts, and its events.
+#[utoipa::path(
+    get, path = "/status/{id}/object", tag = "status", operation_id = "live_object",
+    params(("id" = String, Path, description = "The task's id, its name, or the end of its id."), ObjectQuery),
+    responses(
+        (status = 200, description = "The object.", body = LiveObject),
+        Invalid,
+        Denied,
+        (status = 404, description = "The task does not exist, was never applied, or has no such object."),
+        AmbiguousId,
+        Busy,
+    ),
+)]
+pub async fn read_live_object(
+    State(service): State<StatusService>,
+    caller: Caller,
+    Path(id): Path<String>,
+    Query(query): Query<ObjectQuery>,
+) -> Result<Response, HttpError> {
+    caller.require_scope(Scope::Read)?;
+    let key = service.find_existing_task(&caller, &id).await?;
+
+    let wanted = serde_json::json!({
+        "tenant": key.tenant,
+        "task": key.id,
+        "object": query.object,
+        "namespace": query.namespace,
+    });
+    service.applier.post("/internal/object", &wanted).await
 }
 
 /// Get the logs of a task's pods

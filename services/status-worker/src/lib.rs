@@ -85,6 +85,7 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
         .routes(routes!(task_status::get_status))
         .routes(routes!(forwarding::explain_health))
         .routes(routes!(forwarding::read_logs))
+        .routes(routes!(forwarding::read_live_object))
         .with_state(StatusService::new(context, config))
 }
 

@@ -148,6 +148,18 @@ pub struct ExplanationQuery {
     pub healthy: bool,
 }
 
+/// Query parameters of `GET /status/{id}/object`.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct ObjectQuery {
+    /// `Kind/name` of an object in the task's manifests.
+    pub object: String,
+    /// Its namespace, if the task has that name in several.
+    #[param(value_type = Option<String>, nullable = false)]
+    pub namespace: Option<String>,
+}
+
 /// Query parameters of `GET /status/{id}/logs`.
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]

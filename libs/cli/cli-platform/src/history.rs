@@ -10,6 +10,7 @@ use cli_base::{
 };
 use cli_runs::{find::require_task, status::print_follow};
 use client::Client;
+use document::text::join_lines;
 use serde_json::json;
 use task_model::api::HistoryEntry;
 
@@ -49,6 +50,7 @@ pub async fn run(client: &Client, options: &HistoryOptions, ui: &mut Ui) -> Comm
             .try_for_each(|entry| ui.print_line(entry.revision))?;
     } else if !ui.print_json_or_yaml(&json!({ "revisions": revisions, "follows": follows }))? {
         print_revisions(&revisions, ui)?;
+        print_acts_and_failures(&revisions, ui)?;
         if let Some(follows) = &follows {
             ui.print_line("")?;
             print_follow(follows, ui)?;
@@ -57,6 +59,36 @@ pub async fn run(client: &Client, options: &HistoryOptions, ui: &mut Ui) -> Comm
 
     if before.is_some() {
         report!("there are older revisions; show all with --limit 0");
+    }
+    Ok(())
+}
+
+/// Prints who has approved, aborted or reverted each revision, and why it has failed. These are too long for the table.
+fn print_acts_and_failures(revisions: &[HistoryEntry], ui: &mut Ui) -> CommandResult {
+    let mut lines = vec![];
+    for entry in revisions {
+        let revision = entry.revision;
+        if let Some(failure) = &entry.failure {
+            lines.push(format!(
+                "revision {revision} failed: {}",
+                join_lines(failure)
+            ));
+        }
+        for act in &entry.acts {
+            let time = act.time.map(|time| format!(" at {}", format_time(time)));
+            lines.push(format!(
+                "revision {revision} was {}{}",
+                join_lines(&act.describe()),
+                time.unwrap_or_default()
+            ));
+        }
+    }
+
+    if !lines.is_empty() {
+        ui.print_line("")?;
+    }
+    for line in lines {
+        ui.print_line(line)?;
     }
     Ok(())
 }

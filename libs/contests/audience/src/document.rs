@@ -71,8 +71,10 @@ pub fn list_cookies<'h>(
         .iter()
         .filter_map(|value| value.to_str().ok());
     lines
-        .flat_map(|all| all.split(';'))
-        .filter_map(move |one| one.trim().strip_prefix(name)?.strip_prefix('='))
+        .flat_map(cookie::Cookie::split_parse)
+        .flatten()
+        .filter(move |cookie| cookie.name() == name)
+        .filter_map(|cookie| cookie.value_raw())
 }
 
 /// HTML for an audience, with its status.

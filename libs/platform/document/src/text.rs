@@ -121,3 +121,15 @@ fn remove_control_sequences(line: &str) -> String {
     }
     text
 }
+
+/// Returns an error message, which begins in lower case, as a sentence.
+pub fn format_sentence(text: &str) -> String {
+    let mut letters = text.chars();
+    let first = letters.next().into_iter().flat_map(char::to_uppercase);
+    let end = if text.ends_with(['.', '!', '?']) {
+        ""
+    } else {
+        "."
+    };
+    first.chain(letters).chain(end.chars()).collect()
+}

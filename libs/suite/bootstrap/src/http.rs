@@ -8,6 +8,7 @@ mod connection_age;
 mod docs;
 mod error;
 mod error_codes;
+mod error_page;
 pub mod error_responses;
 mod events;
 mod extract;
@@ -28,6 +29,7 @@ pub use app::{App, app, app_without_servers, public_app};
 pub use body::{BODIES_IN_FLIGHT_BYTES, BodyError, BodyLimits};
 pub use error::HttpError;
 pub use error_codes::{ERROR_CODES, ErrorCode};
+pub use error_page::find_earlier_page;
 pub use events::{stream_encoded_events, stream_events};
 pub use extract::{
     CURL_HINT, Json, NoParameters, Path, Query, accepts, has_media_type, is_form,

@@ -43,9 +43,9 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Buckets for durations in seconds, from a publish on the embedded bus to a slow task.
-const DURATION_BUCKETS: [f64; 16] = [
-    0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 60.0,
-    600.0,
+const DURATION_BUCKETS: [f64; 20] = [
+    0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 16.0,
+    25.0, 40.0, 60.0, 180.0, 600.0,
 ];
 /// Buckets for batch sizes.
 const SIZE_BUCKETS: [f64; 13] = [

@@ -8,10 +8,7 @@ use reqwest::{
 };
 use task_model::Revision;
 
-use crate::{
-    Accepted, Client, Error, Lines, RevisionOptions,
-    tasks::{new_idempotency_key, present_parameters},
-};
+use crate::{Accepted, Client, Error, Lines, RevisionOptions, tasks::present_parameters};
 
 /// Result of a computation, whose content is still to be read.
 pub struct ComputationResult {
@@ -88,23 +85,18 @@ fn attach_computation(request: RequestBuilder, computation: &Computation) -> Req
 }
 
 impl Client {
-    /// Runs a computation as a new task. Requests with the same idempotency key run it once; without one, each call
-    /// runs a task.
+    /// Runs a computation as a new task.
     pub async fn run_computation(
         &self,
         computation: &Computation,
         options: &RevisionOptions,
-        key: Option<&str>,
     ) -> Result<Accepted, Error> {
         let url = self.build_url(
             &["swj"],
             &present_parameters(options.shared_query().into_iter()),
         )?;
-        let key = key.map_or_else(new_idempotency_key, str::to_owned);
-        self.request_json(Method::POST, url, |r| {
-            attach_computation(r, computation).header("idempotency-key", &key)
-        })
-        .await
+        self.send_task_command(Method::POST, url, |r| attach_computation(r, computation))
+            .await
     }
 
     /// Runs a computation as a new revision of a task.
@@ -115,11 +107,8 @@ impl Client {
         options: &RevisionOptions,
     ) -> Result<Accepted, Error> {
         let url = self.build_url(&["swj", task], &options.revision_query())?;
-        let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| {
-            attach_computation(r, computation).header("idempotency-key", &key)
-        })
-        .await
+        self.send_task_command(Method::PUT, url, |r| attach_computation(r, computation))
+            .await
     }
 
     /// Returns the result of a computation.
@@ -146,8 +135,6 @@ impl Client {
             ("rotate_credentials", "true"),
         ];
         let url = self.build_url(&["yaml", task], &query)?;
-        let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key))
-            .await
+        self.send_task_command(Method::PUT, url, |r| r).await
     }
 }

@@ -6,10 +6,7 @@ use task_model::{
     api::{FileComparison, FollowReport, FollowStatus, FollowedTask, HistoryPage},
 };
 
-use crate::{
-    Accepted, Client, Error, RevisionOptions, Upload,
-    tasks::{new_idempotency_key, present_parameters},
-};
+use crate::{Accepted, Client, Error, RevisionOptions, Upload, tasks::present_parameters};
 
 impl Client {
     /// Returns the newest revisions below `before`.
@@ -87,10 +84,7 @@ impl Client {
         options: &RevisionOptions,
     ) -> Result<Accepted, Error> {
         let url = self.revert_url(task, to, options, &[])?;
-        let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| {
-            r.header("idempotency-key", &key).header("if-match", latest)
-        })
-        .await
+        self.send_task_command(Method::PUT, url, |r| r.header("if-match", latest))
+            .await
     }
 }

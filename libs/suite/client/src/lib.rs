@@ -75,6 +75,15 @@ const UNESCAPED_CHARACTERS: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'.')
     .remove(b'~');
 
+/// Makes a command for a task safe to send twice, and to send late.
+#[derive(Debug, Clone, Default)]
+pub struct CommandConditions {
+    /// Idempotency key: commands with the same one take effect once. By default, each call has a new one.
+    pub key: Option<String>,
+    /// Revision that must be the task's latest one.
+    pub latest: Option<task_model::Revision>,
+}
+
 /// A client of one server with one caller's token. Cheap to clone.
 #[derive(Clone)]
 pub struct Client {
@@ -87,6 +96,8 @@ pub struct Client {
     is_simulated: Arc<AtomicBool>,
     /// See [`Client::for_command_line`].
     is_command_line: bool,
+    /// See [`Client::for_command`].
+    command: CommandConditions,
 }
 
 impl Client {
@@ -128,6 +139,7 @@ impl Client {
             retry_time: Duration::ZERO,
             is_simulated: Arc::default(),
             is_command_line: false,
+            command: CommandConditions::default(),
         })
     }
 
@@ -156,6 +168,15 @@ impl Client {
         Self {
             is_command_line: true,
             ..self
+        }
+    }
+
+    /// Returns a client for one command, and for its dry run.
+    #[must_use]
+    pub fn for_command(&self, command: CommandConditions) -> Self {
+        Self {
+            command,
+            ..self.clone()
         }
     }
 

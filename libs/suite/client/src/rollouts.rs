@@ -3,7 +3,7 @@
 use reqwest::Method;
 use task_model::{Revision, api::ContainerImage};
 
-use crate::{Accepted, Client, DryRunResult, Error, RevisionOptions, tasks::new_idempotency_key};
+use crate::{Accepted, Client, DryRunResult, Error, RevisionOptions};
 
 impl Client {
     /// Applies a revision again, and replaces its pods. Fails unless the task's latest revision is `latest`.
@@ -15,11 +15,8 @@ impl Client {
         options: &RevisionOptions,
     ) -> Result<Accepted, Error> {
         let url = self.revert_url(task, revision, options, &[("restart", "true")])?;
-        let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| {
-            r.header("idempotency-key", &key).header("if-match", latest)
-        })
-        .await
+        self.send_task_command(Method::PUT, url, |r| r.header("if-match", latest))
+            .await
     }
 
     /// Applies a revision again, and runs one of its Jobs again. Fails unless the task's latest revision is `latest`.
@@ -32,11 +29,8 @@ impl Client {
         options: &RevisionOptions,
     ) -> Result<Accepted, Error> {
         let url = self.revert_url(task, revision, options, &[("rerun", job)])?;
-        let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| {
-            r.header("idempotency-key", &key).header("if-match", latest)
-        })
-        .await
+        self.send_task_command(Method::PUT, url, |r| r.header("if-match", latest))
+            .await
     }
 
     /// Returns the changes that [`Client::replace_images`] would make, without making them.
@@ -72,11 +66,8 @@ impl Client {
         options: &RevisionOptions,
     ) -> Result<Accepted, Error> {
         let url = self.build_url(&["yaml", task, "images"], &options.revision_query())?;
-        let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| {
-            r.header("idempotency-key", &key)
-                .header("if-match", latest)
-                .json(images)
+        self.send_task_command(Method::PUT, url, |r| {
+            r.header("if-match", latest).json(images)
         })
         .await
     }

@@ -13,8 +13,7 @@ use reqwest::{
 use task_model::{State, TaskStatus};
 
 use crate::{
-    Accepted, Client, ComputationResult, Error, RevisionOptions,
-    tasks::{new_idempotency_key, present_parameters},
+    Accepted, Client, ComputationResult, Error, RevisionOptions, tasks::present_parameters,
 };
 
 /// File that is sent in the request that starts a computation. All of them together must fit into one request.
@@ -114,14 +113,12 @@ impl Client {
             .map(drop)
     }
 
-    /// Starts a computation as a new task, or as a new revision of `task`. Requests with the same idempotency key start
-    /// it once.
+    /// Starts a computation as a new task, or as a new revision of `task`.
     pub async fn start_command_run(
         &self,
         task: Option<&str>,
         sent: SentRun<'_>,
         options: &RevisionOptions,
-        key: Option<&str>,
     ) -> Result<Accepted, Error> {
         let (method, url) = match task {
             Some(task) => (
@@ -137,11 +134,8 @@ impl Client {
             ),
         };
 
-        let key = key.map_or_else(new_idempotency_key, str::to_owned);
-        self.request_json(method, url, |r| {
-            attach_run(r, sent).header("idempotency-key", &key)
-        })
-        .await
+        self.send_task_command(method, url, |r| attach_run(r, sent))
+            .await
     }
 
     /// Asks for the end of a computation, and returns its progress before that.

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use task_model::{
     OnFailure, Provenance, Rendered, Revision, SourceFile, TaskName, TaskStatus,
-    api::{Explanation, PreviousRevision},
+    api::{Explanation, FileOptions, LiveObject, PreviousRevision},
 };
 use uuid::Uuid;
 
@@ -133,6 +133,7 @@ impl RevisionOptions {
             message,
             followed_path,
             fingerprint,
+            approved_by: _,
             repair: _,
             resume: _,
         } = &self.provenance;
@@ -207,40 +208,43 @@ pub(crate) fn present_parameters<'a>(
     all.filter_map(|(key, value)| Some((key, value?))).collect()
 }
 
-/// Creates an idempotency key, with which a command can be sent several times.
-pub(crate) fn new_idempotency_key() -> String {
-    Uuid::now_v7().to_string()
-}
-
 impl Client {
-    /// Submits a new task.
-    pub async fn submit_task(&self, upload: &Upload) -> Result<Accepted, Error> {
-        self.submit_task_with_key(upload, None).await
-    }
-
-    /// Submits a new task. Requests with the same idempotency key create it once; without one, each call creates a
-    /// task.
-    pub async fn submit_task_with_key(
+    /// Sends a command for a task with an idempotency key, so that it can be repeated, and with the conditions of
+    /// [`Client::for_command`].
+    pub(crate) async fn send_task_command<T: DeserializeOwned>(
         &self,
-        upload: &Upload,
-        key: Option<&str>,
-    ) -> Result<Accepted, Error> {
-        let url = self.build_url(&["yaml"], &upload.new_task_query())?;
-        let key = key.map_or_else(new_idempotency_key, str::to_owned);
-        self.request_json(Method::POST, url, |r| {
-            upload.attach_files(r).header("idempotency-key", &key)
+        method: Method,
+        url: reqwest::Url,
+        complete: impl Fn(RequestBuilder) -> RequestBuilder,
+    ) -> Result<T, Error> {
+        let key = self
+            .command
+            .key
+            .clone()
+            .unwrap_or_else(|| Uuid::now_v7().to_string());
+
+        self.request_json(method, url, |request| {
+            let request = complete(request).header("idempotency-key", &key);
+            match self.command.latest {
+                Some(latest) => request.header("if-match", latest),
+                None => request,
+            }
         })
         .await
+    }
+
+    /// Submits a new task.
+    pub async fn submit_task(&self, upload: &Upload) -> Result<Accepted, Error> {
+        let url = self.build_url(&["yaml"], &upload.new_task_query())?;
+        self.send_task_command(Method::POST, url, |r| upload.attach_files(r))
+            .await
     }
 
     /// Submits a new revision of a task.
     pub async fn replace_task(&self, task: &str, upload: &Upload) -> Result<Accepted, Error> {
         let url = self.build_url(&["yaml", task], &upload.options.revision_query())?;
-        let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| {
-            upload.attach_files(r).header("idempotency-key", &key)
-        })
-        .await
+        self.send_task_command(Method::PUT, url, |r| upload.attach_files(r))
+            .await
     }
 
     /// Returns the changes that a new task or revision would make, without making them.
@@ -267,8 +271,11 @@ impl Client {
             ),
         };
 
-        self.request_json(method, url, |r| upload.attach_files(r))
-            .await
+        self.request_json(method, url, |request| match &self.command.key {
+            Some(key) => upload.attach_files(request).header("idempotency-key", key),
+            None => upload.attach_files(request),
+        })
+        .await
     }
 
     /// Reverts a task to an earlier revision.
@@ -279,9 +286,7 @@ impl Client {
         options: &RevisionOptions,
     ) -> Result<Accepted, Error> {
         let url = self.revert_url(task, to, options, &[])?;
-        let key = new_idempotency_key();
-        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key))
-            .await
+        self.send_task_command(Method::PUT, url, |r| r).await
     }
 
     /// Returns the changes that a revert would make, without making them.
@@ -329,13 +334,9 @@ impl Client {
         options: DeletionOptions,
     ) -> Result<Accepted, Error> {
         let url = self.build_url(&["yaml", task], &options.to_query(false))?;
-        let key = new_idempotency_key();
-        self.request_json(Method::DELETE, url, |request| {
-            let request = request.header("idempotency-key", &key);
-            match options.if_match {
-                Some(revision) => request.header("if-match", revision),
-                None => request,
-            }
+        self.send_task_command(Method::DELETE, url, |request| match options.if_match {
+            Some(revision) => request.header("if-match", revision),
+            None => request,
         })
         .await
     }
@@ -384,6 +385,19 @@ impl Client {
         let value = self.get_revision(task, revision, Form::Source).await?;
         let files = value.get("files").cloned().unwrap_or(value);
         self.parse_value(task, files)
+    }
+
+    /// Returns the source files of a revision that is no deletion, with the options that were sent with them.
+    pub async fn get_sources_and_options(
+        &self,
+        task: &str,
+        revision: Revision,
+    ) -> Result<(Vec<SourceFile>, FileOptions), Error> {
+        let mut value = self
+            .get_revision(task, Some(revision), Form::Source)
+            .await?;
+        let files = self.parse_value(task, value["files"].take())?;
+        Ok((files, self.parse_value(task, value["options"].take())?))
     }
 
     /// Returns the rendered objects of a revision.
@@ -498,6 +512,19 @@ impl Client {
     pub async fn get_pods(&self, task: &str) -> Result<Vec<ObjectPods>, Error> {
         let url = self.build_url(&["status", task, "why"], &[("healthy", "true")])?;
         Ok(self.get_json::<Explanation>(url).await?.objects)
+    }
+
+    /// Returns the object `Kind/name` of a task as the cluster has it.
+    pub async fn get_live_object(
+        &self,
+        task: &str,
+        object: &str,
+        namespace: Option<&str>,
+    ) -> Result<LiveObject, Error> {
+        let query =
+            present_parameters([("object", Some(object)), ("namespace", namespace)].into_iter());
+        self.get_json(self.build_url(&["status", task, "object"], &query)?)
+            .await
     }
 
     /// Returns the logs of a task's pods. A followed log has no time-out, because pods may be silent.

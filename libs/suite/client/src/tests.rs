@@ -530,7 +530,11 @@ async fn a_computation_is_sent_with_its_input_files() {
         ..RevisionOptions::default()
     };
     let error = client
-        .run_computation(&computation, &options, Some("k"))
+        .for_command(crate::CommandConditions {
+            key: Some("k".into()),
+            latest: None,
+        })
+        .run_computation(&computation, &options)
         .await
         .expect_err("refused");
     assert_eq!(error.to_string(), "/swj?target=west");

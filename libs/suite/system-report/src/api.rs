@@ -165,6 +165,10 @@ pub struct BallotFlow {
     pub accepted: Option<u64>,
     /// Ballots counted since `marea up` started; `null` on a cluster.
     pub counted: Option<u64>,
+    /// Accepted ballots since then whose id was already known.
+    pub duplicates: Option<u64>,
+    /// Accepted ballots since then that were over a limit or not valid.
+    pub refused: Option<u64>,
 }
 
 /// Figures of a server.
@@ -185,7 +189,15 @@ pub struct StoreFlow {
     pub p99_seconds: Option<f64>,
 }
 
+/// Duration of calls from which a store counts as slow. `tally` gives up a call after 8 s.
+const SLOW_CALL_SECONDS: f64 = 5.0;
+
 impl StoreFlow {
+    /// Returns true if more than 1 % of its calls take so long that services may give them up.
+    pub fn is_slow(&self) -> bool {
+        self.p99_seconds
+            .is_some_and(|seconds| seconds > SLOW_CALL_SECONDS)
+    }
     /// Returns true if it does not answer, or refuses writes.
     pub fn is_failing(&self) -> bool {
         self.answers == Some(false) || self.refuses_writes == Some(true)

@@ -5,7 +5,7 @@ use jiff::SignedDuration;
 
 use crate::{
     Measure, Reading,
-    api::{Flow, FlowFinding, ServiceFlow, ServiceScaling, StoreFlow},
+    api::{Flow, FlowFinding, FlowOrigin, ServiceFlow, ServiceScaling, StoreFlow},
     parts::{BALLOTS, BROKER, DEAD_LETTERS, PIPELINE_SERVICES, STORES},
 };
 
@@ -20,18 +20,25 @@ const MIN_DEPTH: u64 = 10;
 const MIN_STANDSTILL: SignedDuration = SignedDuration::from_secs(4);
 /// Smallest share of a service's work whose failure is reported.
 const MIN_ERROR_SHARE: f64 = 0.01;
+/// Fewest failures that are reported. At a low rate, a single one would be a large share.
+const MIN_ERRORS: f64 = 3.0;
 
 /// Lists the findings, causes before their effects.
 pub fn list_findings(flow: &Flow, readings: &[Reading]) -> Vec<FlowFinding> {
     let mut findings: Vec<_> = find_outages(flow, readings.last()).collect();
     findings.extend(readings.last().into_iter().flat_map(find_lost_ballots));
+    findings.extend(flow.stores.iter().filter_map(find_slow_store));
     findings.extend(flow.services.iter().filter_map(find_missing_service));
     findings.extend(
         flow.services
             .iter()
             .filter_map(|service| find_backlog(service, flow, readings)),
     );
-    findings.extend(flow.services.iter().filter_map(find_errors));
+    findings.extend(
+        flow.services
+            .iter()
+            .filter_map(|service| find_errors(service, flow.source, readings.last()?)),
+    );
     findings.extend(
         flow.services
             .iter()
@@ -104,6 +111,19 @@ fn find_outages(flow: &Flow, now: Option<&Reading>) -> impl Iterator<Item = Flow
                 )
             }
         })
+}
+
+fn find_slow_store(store: &StoreFlow) -> Option<FlowFinding> {
+    if store.is_failing() || !store.is_slow() {
+        return None;
+    }
+
+    let text = format!(
+        "{} is slow: some calls take {}",
+        store.title,
+        format_delay(store.p99_seconds?)
+    );
+    Some(warn(&store.name, text, "outages"))
 }
 
 fn find_lost_ballots(now: &Reading) -> impl Iterator<Item = FlowFinding> {
@@ -191,13 +211,20 @@ fn format_delay(seconds: f64) -> String {
     }
 }
 
-fn find_errors(service: &ServiceFlow) -> Option<FlowFinding> {
+fn find_errors(service: &ServiceFlow, origin: FlowOrigin, now: &Reading) -> Option<FlowFinding> {
+    let seconds = match origin {
+        FlowOrigin::Process => now.window.as_secs_f64(),
+        FlowOrigin::Prometheus => 60.0,
+    };
+    if (service.errors_per_second? * seconds).round() < MIN_ERRORS {
+        return None;
+    }
     let messages = service
         .queue
         .and_then(|queue| queue.out_per_second)
         .unwrap_or_default();
     let work = service.requests_per_second? + messages;
-    let share = (service.errors_per_second.filter(|errors| *errors > 0.0)? / work).min(1.0);
+    let share = (service.errors_per_second? / work).min(1.0);
     let what = if service.queue.is_some() {
         "messages and requests"
     } else {

@@ -56,6 +56,10 @@ pub enum Measure {
     AcceptedTotal,
     /// Ballots counted since the start of the process.
     CountedTotal,
+    /// Duplicates since then.
+    DuplicateTotal,
+    /// Ballots since then that were over a limit or not valid.
+    RefusedTotal,
     /// Lost ballots of a round of a contest that no organizer has accepted. The part is the round's log name.
     Lost,
     /// Value of a scaling rule's first metric.

@@ -84,6 +84,8 @@ pub fn describe_ballots(readings: &[Reading]) -> BallotFlow {
                 .or_else(|| estimate_waiting_ballots(readings)),
             accepted: read_count(now, Measure::AcceptedTotal, BALLOTS),
             counted: read_count(now, Measure::CountedTotal, BALLOTS),
+            duplicates: read_count(now, Measure::DuplicateTotal, BALLOTS),
+            refused: read_count(now, Measure::RefusedTotal, BALLOTS),
         })
 }
 

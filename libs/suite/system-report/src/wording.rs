@@ -54,6 +54,7 @@ pub fn describe_store(store: &StoreFlow, flow: &Flow) -> &'static str {
         (Some(false), _) if has_warning => "partly reachable",
         (Some(false), _) => "unreachable",
         (_, Some(true)) => "refuses writes",
+        (Some(true), _) if store.is_slow() => "slow",
         (Some(true), _) => "online",
         (None, _) => "state unknown",
     }

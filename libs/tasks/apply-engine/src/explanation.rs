@@ -81,7 +81,7 @@ impl Explainer {
                 events: if status.health == Health::Healthy {
                     vec![]
                 } else {
-                    newest_events(&desired, &pods, &events)
+                    describe_newest(select_events(&desired, &pods, &events))
                 },
                 pods: pods.iter().map(describe_pod).collect(),
                 status,
@@ -96,12 +96,12 @@ impl Explainer {
     async fn list_all_events(&self, namespaces: BTreeSet<&str>) -> Vec<Value> {
         let mut events = vec![];
         for namespace in namespaces {
-            events.extend(
-                self.cluster
-                    .list_events(namespace, "")
-                    .await
-                    .unwrap_or_default(),
-            );
+            match self.cluster.list_events(namespace, "").await {
+                Ok(found) => events.extend(found),
+                Err(error) => {
+                    tracing::warn!(namespace, %error, "events not read for an explanation")
+                }
+            }
         }
         events
     }
@@ -142,7 +142,7 @@ fn select_objects(
 /// Events by the namespace, kind and name of their object.
 type EventsByObject<'a> = BTreeMap<[&'a str; 3], Vec<&'a Value>>;
 
-fn group_by_object(events: &[Value]) -> EventsByObject<'_> {
+pub(crate) fn group_by_object(events: &[Value]) -> EventsByObject<'_> {
     let mut grouped = EventsByObject::new();
     for event in events {
         let object = [
@@ -158,12 +158,12 @@ fn group_by_object(events: &[Value]) -> EventsByObject<'_> {
     grouped
 }
 
-/// Returns the newest events about an object and its pods.
-fn newest_events(
+/// Returns the events about an object, its pods and their owners, newest first.
+pub(crate) fn select_events<'a>(
     desired: &DesiredObject,
     pods: &[Value],
-    events: &EventsByObject<'_>,
-) -> Vec<String> {
+    events: &EventsByObject<'a>,
+) -> Vec<&'a Value> {
     if desired.is_secret() {
         return vec![];
     }
@@ -174,23 +174,35 @@ fn newest_events(
         name,
         ..
     } = &desired.object;
+    let owners = pods.iter().filter_map(view::controller).map(|owner| {
+        [
+            namespace.as_str(),
+            view::text(owner, "/kind"),
+            view::text(owner, "/name"),
+        ]
+    });
     let pods = pods
         .iter()
         .map(|pod| [namespace.as_str(), "Pod", view::text(pod, "/metadata/name")]);
     // A set, because an object of the kind Pod is also its own pod.
     let objects: BTreeSet<_> = pods
+        .chain(owners)
         .chain([[namespace.as_str(), kind.as_str(), name.as_str()]])
         .collect();
 
-    let mut newest: Vec<&Value> = objects
+    let mut newest: Vec<&Value> = events
         .iter()
-        .filter_map(|object| events.get(object))
-        .flatten()
+        .filter(|(object, _)| objects.contains(*object))
+        .flat_map(|(_, events)| events)
         .copied()
         .collect();
     newest.sort_by_key(|event| std::cmp::Reverse(view::resource_version(event)));
 
     newest
+}
+
+fn describe_newest(events: Vec<&Value>) -> Vec<String> {
+    events
         .into_iter()
         .take(MAX_EVENTS)
         .map(|event| {
@@ -248,9 +260,12 @@ fn summarize(objects: &[ObjectStatus], verdict: &Verdict) -> String {
     }
 }
 
-fn describe_pod(pod: &Value) -> PodStatus {
+pub(crate) fn describe_pod(pod: &Value) -> PodStatus {
     let problem = health::find_pod_problem(pod);
     let owner = view::controller(pod);
+    let containers = ["/status/initContainerStatuses", "/status/containerStatuses"]
+        .into_iter()
+        .flat_map(|pointer| view::list(pod, pointer));
 
     PodStatus {
         name: view::text(pod, "/metadata/name").to_owned(),
@@ -271,5 +286,9 @@ fn describe_pod(pod: &Value) -> PodStatus {
             .map(|problem| problem.reason.clone())
             .unwrap_or_default(),
         message: problem.map(|problem| problem.message).unwrap_or_default(),
+        created: view::time(pod, "/metadata/creationTimestamp"),
+        restarts: containers
+            .map(|container| view::int(container, "/restartCount").unsigned_abs())
+            .sum(),
     }
 }

@@ -6,7 +6,9 @@ use futures::future::BoxFuture;
 use manifests::is_hook;
 use schema::kinds::Kind;
 use serde_json::Value;
-use task_model::{ObjectRef, Problem, TaskKey, annotations, trial::COPY_LABEL};
+use task_model::{
+    ObjectRef, Problem, TaskKey, annotations, record::TAKE_OVER_OPTION, trial::COPY_LABEL,
+};
 
 use crate::{
     StepError,
@@ -16,7 +18,6 @@ use crate::{
     desired::{DesiredObject, ObjectPair, Rerun},
     ownership::{Owner, find_owner, is_kept_for},
     parent,
-    problems::TAKE_OVER_OPTION,
     task::{NAME_ANNOTATION, read_task_key},
     task_api::TaskApi,
     view,

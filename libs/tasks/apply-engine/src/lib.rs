@@ -40,6 +40,7 @@ mod jobs;
 mod kind_lookup;
 mod kube_time;
 mod left_objects;
+mod live_object;
 mod logs;
 mod lookup;
 mod manual_fields;

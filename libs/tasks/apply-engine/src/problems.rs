@@ -5,13 +5,14 @@
 use serde_json::Value;
 use task_model::{Problem, limits};
 
+use task_model::record::TAKE_OVER_OPTION;
+
 use crate::{
     api::{Error, Refusal, RefusalCause},
     claim_templates,
     desired::DesiredObject,
 };
 
-pub(crate) const TAKE_OVER_OPTION: &str = "`--take-over` (over HTTP `?take_over=true`)";
 const SECRET_REFUSED: &str =
     "refused by the API server; its message is withheld because it may contain a value of a Secret";
 

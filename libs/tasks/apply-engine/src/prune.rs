@@ -8,7 +8,10 @@ use document::amounts::format_phrase;
 use futures::future::join_all;
 use schema::kinds::Kind;
 use serde_json::Value;
-use task_model::{ObjectRef, Options, Problem, Rendered, annotations};
+use task_model::{
+    ObjectRef, Options, Problem, Rendered, annotations,
+    record::{CONFIRM_PRUNE_OPTION, PRUNE_VOLUMES_OPTION},
+};
 
 use crate::containers::{find_deletion_place, find_deletion_step, find_reason_to_keep};
 use crate::{
@@ -110,8 +113,7 @@ fn find_expected_prune_problem(
 
     let cause = describe_move(&deleted, current).unwrap_or_default();
     let text = format!(
-        "would delete {count} of {total} objects{cause}: to confirm, send it again with `--confirm-prune` (over HTTP \
-         `?confirm_prune=true`)"
+        "would delete {count} of {total} objects{cause}: to confirm, send it again with {CONFIRM_PRUNE_OPTION}"
     );
     Some(Problem::error("prune_needs_confirmation", text))
 }
@@ -540,8 +542,7 @@ impl KeepRules {
             return None;
         };
         Some(format!(
-            "was kept with {content}; to delete it, send the revision with `--prune-volumes` (over HTTP \
-             `?prune_volumes=true`)"
+            "was kept with {content}; to delete it, send the revision with {PRUNE_VOLUMES_OPTION}"
         ))
     }
 }

@@ -14,14 +14,14 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 use task_model::{
     LogExcerpt, ObjectRef, ObjectStatus, Options, Problem, Rendered, Revision, Tenant,
-    api::{DryRunResult, Explanation, LookupAnswer, LookupRequest},
+    api::{DryRunResult, Explanation, LiveObject, LookupAnswer, LookupRequest},
 };
 
 use crate::{
     ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation,
     OwnerLookup, PodReadiness, Pruned, RemainingCopies, StableTime, StepError, Trial, WriteRules,
-    computations, deletion, job_ttl::finished_jobs::FinishedJobs, logs, lookup, other_objects,
-    prune, references, stuck_pods, succession::Succession, task_api::TaskApi, trial,
+    computations, deletion, job_ttl::finished_jobs::FinishedJobs, live_object, logs, lookup,
+    other_objects, prune, references, stuck_pods, succession::Succession, task_api::TaskApi, trial,
     watch::AppliedKinds,
 };
 
@@ -360,6 +360,20 @@ impl Session {
         healthy: HealthyObjects,
     ) -> Result<Explanation, StepError> {
         self.explainer().explain_health(rendered, healthy).await
+    }
+
+    /// Returns the object `Kind/name` of `rendered` as the cluster has it; `None` if `rendered` has no such object.
+    /// Without a namespace, takes the first one of that name. Writes nothing.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn read_live_object(
+        &self,
+        rendered: &Rendered,
+        object: &str,
+        namespace: Option<&str>,
+    ) -> Result<Option<LiveObject>, StepError> {
+        live_object::read_live_object(&self.cluster, rendered, object, namespace).await
     }
 
     /// Deletes pods that block a StatefulSet of `rendered`: pods that are not ready and whose template never became

@@ -29,9 +29,12 @@ pub use applications::{
     ApplicationReport, ApplicationState, ApplicationStatus, ApplicationsReport, CommitApproval,
     MAX_REPORTED_APPLICATIONS, format_approval,
 };
-pub use explanation::{Explanation, ObjectPods, PodStatus};
+pub use explanation::{Explanation, LiveObject, ObjectEvent, ObjectPods, PodStatus};
 pub use follow::{FollowReport, FollowStatus, FollowedTask};
-pub use history::{FileComparison, HistoryEntry, HistoryPage, ImageChange, describe_image_change};
+pub use history::{
+    ActKind, FileComparison, FileOptions, HistoryEntry, HistoryPage, ImageChange, ReleaseAct,
+    describe_image_change,
+};
 pub use lookup::{
     ApiResource, Capabilities, LookupAnswer, LookupRequest, READ_PERMISSION, Withheld,
 };

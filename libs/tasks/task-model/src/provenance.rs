@@ -25,6 +25,9 @@ pub struct Provenance {
     /// Author of the commit.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub author: String,
+    /// Who has approved the commit, for an Application without automated sync. Only the server sets it.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub approved_by: String,
     /// Reason for the revision.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,

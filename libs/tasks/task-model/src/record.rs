@@ -13,6 +13,13 @@ use crate::{
     fact::{CommandContext, CommandKind, RevertDetails},
 };
 
+/// How messages name [`Options::take_over`]. A form replaces this text by the name of its checkbox.
+pub const TAKE_OVER_OPTION: &str = "`--take-over` (over HTTP `?take_over=true`)";
+/// The same for [`Options::confirm_prune`].
+pub const CONFIRM_PRUNE_OPTION: &str = "`--confirm-prune` (over HTTP `?confirm_prune=true`)";
+/// The same for [`Options::prune_volumes`].
+pub const PRUNE_VOLUMES_OPTION: &str = "`--prune-volumes` (over HTTP `?prune_volumes=true`)";
+
 /// A submitted file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]

@@ -1,5 +1,6 @@
 //! Steps of a trial, in which a temporary copy of a Deployment runs a new revision before the original does.
 
+use jiff::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// Label of the temporary objects of a trial, and of the copy's pods: the name of the original.
@@ -8,8 +9,37 @@ pub const COPY_LABEL: &str = "marea.dev/copy-of";
 pub const STEP_ANNOTATION: &str = "marea.dev/trial-step";
 /// Name of the note with the state of a revision's trial. Its field `step` is the [`TrialStep`].
 pub const TRIAL_NOTE: &str = "trial";
-/// Name of the note with the person who has approved a revision's canary.
+/// Name of the note with the [`CanaryApproval`] of a revision.
 pub const APPROVAL_NOTE: &str = "approval";
+
+/// Permission for a canary to replace the old pods.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredApproval")]
+pub struct CanaryApproval {
+    /// A person, the id of a token, or `local`.
+    pub actor: String,
+    /// Time of the approval. Notes of format 7 and earlier have none.
+    pub time: Option<Timestamp>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum StoredApproval {
+    Actor(String),
+    Timed {
+        actor: String,
+        time: Option<Timestamp>,
+    },
+}
+
+impl From<StoredApproval> for CanaryApproval {
+    fn from(stored: StoredApproval) -> Self {
+        match stored {
+            StoredApproval::Actor(actor) => Self { actor, time: None },
+            StoredApproval::Timed { actor, time } => Self { actor, time },
+        }
+    }
+}
 
 /// Step of a trial, in order. A trial skips those that it does not need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

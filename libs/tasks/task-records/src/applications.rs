@@ -99,6 +99,19 @@ impl Records {
             .await
     }
 
+    /// Returns the approval of an Application.
+    pub async fn read_commit_approval(
+        &self,
+        tenant: &TenantName,
+        name: &TaskName,
+    ) -> Result<Option<CommitApproval>, Error> {
+        let stored = self
+            .blobs
+            .read_json(&approval_key(tenant, name.as_str()))
+            .await;
+        Ok(skip_invalid(stored)?.flatten())
+    }
+
     /// Deletes the approval of an Application, unless it is for another commit by now.
     pub async fn delete_commit_approval(
         &self,
@@ -106,11 +119,11 @@ impl Records {
         name: &TaskName,
         commit: &str,
     ) -> Result<(), Error> {
-        let key = approval_key(tenant, name.as_str());
-        let stored: Option<CommitApproval> =
-            skip_invalid(self.blobs.read_json(&key).await)?.flatten();
+        let stored = self.read_commit_approval(tenant, name).await?;
         if stored.is_some_and(|approval| approval.commit == commit) {
-            self.blobs.delete(&key).await?;
+            self.blobs
+                .delete(&approval_key(tenant, name.as_str()))
+                .await?;
         }
 
         Ok(())

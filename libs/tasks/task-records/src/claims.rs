@@ -388,6 +388,23 @@ impl Records {
         Ok(())
     }
 
+    /// Returns the task of the request that has used an idempotency key within its lifetime.
+    pub async fn find_idempotent_task(
+        &self,
+        tenant: &TenantName,
+        key_hash: &str,
+    ) -> Result<Option<TaskId>, Error> {
+        let claim = keys::idempotency_key(tenant, key_hash);
+        let Some(stored) = self.blobs.read_json::<IdempotencyRecord>(&claim).await? else {
+            return Ok(None);
+        };
+
+        let age = stored.created.map(|at| Timestamp::now().duration_since(at));
+        Ok(age
+            .is_none_or(|age| age <= IDEMPOTENCY_KEY_LIFETIME)
+            .then_some(stored.task))
+    }
+
     /// Returns true if an idempotency key was first used within its lifetime. `claim` is its record.
     pub(crate) async fn is_idempotency_key_valid(
         &self,

@@ -29,6 +29,10 @@ pub struct Totals {
     pub finished_ballots: f64,
     /// Ballots that the ledger has as counted. Unlike the finished ones, these include no repeated delivery.
     ledger_ballots: f64,
+    /// Ballots that the ledger has as duplicates.
+    duplicate_ballots: f64,
+    /// Ballots that the ledger has as over a limit or not valid.
+    refused_ballots: f64,
     /// Ballots that the broker has confirmed, in time or late.
     pub queued_ballots: f64,
     /// Lost ballots by the log name of their contest.
@@ -111,9 +115,12 @@ impl Totals {
                     .insert(series.label("contest").to_owned(), series.value);
             }
             "tally_finished_ballots_total" => self.finished_ballots += series.value,
-            "tally_ballots_total" if series.label("outcome") == "counted" => {
-                self.ledger_ballots += series.value
-            }
+            "tally_ballots_total" => match series.label("outcome") {
+                "counted" => self.ledger_ballots += series.value,
+                "duplicate" | "conflicting" => self.duplicate_ballots += series.value,
+                "over_limit" | "dead" => self.refused_ballots += series.value,
+                _ => {}
+            },
             _ => {}
         }
 
@@ -171,6 +178,8 @@ impl Totals {
 
     /// Adds the rates since the start of the reading's window, and the totals of the ballots.
     pub fn add_rates(&self, before: &Self, reading: &mut Reading) {
+        reading.set(Measure::DuplicateTotal, BALLOTS, self.duplicate_ballots);
+        reading.set(Measure::RefusedTotal, BALLOTS, self.refused_ballots);
         self.lost_ballots
             .iter()
             .for_each(|(contest, lost)| reading.set(Measure::Lost, contest, *lost));

@@ -18,7 +18,9 @@ use futures::StreamExt as _;
 use serde::Deserialize;
 use task_history::History;
 use task_model::{
-    Rendered, Revision, TaskId, TaskKey, TenantName, api::Explanation, trial::TRIAL_NOTE,
+    Rendered, Revision, TaskId, TaskKey, TenantName,
+    api::{Explanation, LiveObject},
+    trial::TRIAL_NOTE,
 };
 use utoipa::{IntoParams, ToSchema};
 
@@ -40,6 +42,17 @@ pub(super) struct TaskReference {
     /// Return healthy objects with pods, too.
     #[serde(default)]
     healthy: bool,
+}
+
+/// Identifies an object of a task.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ObjectReference {
+    tenant: TenantName,
+    task: TaskId,
+    /// `Kind/name`.
+    object: String,
+    namespace: Option<String>,
 }
 
 /// Selects log lines of a task's pods.
@@ -94,10 +107,13 @@ pub(super) async fn explain_health(
     http::Json(reference): http::Json<TaskReference>,
 ) -> Result<Json<Explanation>, HttpError> {
     let (session, rendered) = api
-        .open_session(TaskKey {
-            tenant: reference.tenant,
-            id: reference.task,
-        })
+        .open_session(
+            TaskKey {
+                tenant: reference.tenant,
+                id: reference.task,
+            },
+            TrialObjects::Include,
+        )
         .await?;
 
     let healthy = if reference.healthy {
@@ -110,6 +126,30 @@ pub(super) async fn explain_health(
         .await
         .map(Json)
         .map_err(convert_error)
+}
+
+/// Returns an object of a task as the cluster has it.
+pub(super) async fn read_live_object(
+    State(api): Shared,
+    http::Json(wanted): http::Json<ObjectReference>,
+) -> Result<Json<LiveObject>, HttpError> {
+    let key = TaskKey {
+        tenant: wanted.tenant,
+        id: wanted.task,
+    };
+    // The temporary objects of a trial lack the marks that hide copies of secrets.
+    let (session, rendered) = api.open_session(key, TrialObjects::Omit).await?;
+
+    let found = session
+        .read_live_object(&rendered, &wanted.object, wanted.namespace.as_deref())
+        .await
+        .map_err(convert_error)?;
+    found.map(Json).ok_or_else(|| {
+        HttpError::not_found(format!(
+            "the task's manifests have no object {}",
+            wanted.object
+        ))
+    })
 }
 
 /// Logs of a task's pods
@@ -134,10 +174,13 @@ pub(super) async fn read_logs(
     idle_suspensions: IdleSuspensions,
 ) -> Result<Response, HttpError> {
     let (session, rendered) = api
-        .open_session(TaskKey {
-            tenant: query.tenant,
-            id: query.task,
-        })
+        .open_session(
+            TaskKey {
+                tenant: query.tenant,
+                id: query.task,
+            },
+            TrialObjects::Include,
+        )
         .await?;
     let LogQuery {
         object,
@@ -186,9 +229,20 @@ fn convert_log_error(error: StepError) -> HttpError {
     response.with_problems(problems.clone())
 }
 
+/// Treatment of the temporary objects of a trial in progress.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TrialObjects {
+    Include,
+    Omit,
+}
+
 impl InternalApi {
     /// Returns the objects that the task is meant to have now, and a session to read them.
-    async fn open_session(&self, key: TaskKey) -> Result<(Session, Rendered), HttpError> {
+    async fn open_session(
+        &self,
+        key: TaskKey,
+        trial_objects: TrialObjects,
+    ) -> Result<(Session, Rendered), HttpError> {
         let history = History::read(&self.context.records, &key).await?;
         let command = history
             .command_in_force()
@@ -201,7 +255,8 @@ impl InternalApi {
             .await?
             .ok_or_else(never_applied)?;
 
-        if outcome.is_none()
+        if trial_objects == TrialObjects::Include
+            && outcome.is_none()
             && let Some(trial) = self
                 .context
                 .records

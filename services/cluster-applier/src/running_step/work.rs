@@ -10,7 +10,7 @@ use messaging::HandlerError;
 use task_history::missing_tenant_problem;
 use task_model::{
     ObjectRef, ObjectStatus, Options, Problem, Rendered, Revision, problem,
-    trial::{APPROVAL_NOTE, TrialStep},
+    trial::{APPROVAL_NOTE, CanaryApproval, TrialStep},
 };
 
 use super::{RunningStep, WorkError, delete::continue_deletion, supervise::supervise_run};
@@ -187,10 +187,10 @@ impl RunningStep<'_> {
         }
         if is_healthy && trial.step == TrialStep::Canary {
             let records = &self.context.records;
-            let approver: Option<String> = records
+            let approval: Option<CanaryApproval> = records
                 .read_note(&self.step.key, self.step.revision, APPROVAL_NOTE)
                 .await?;
-            check.is_approved = approver.is_some();
+            check.is_approved = approval.is_some();
         }
 
         self.note_crashes(&check.observation).await;

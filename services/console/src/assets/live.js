@@ -17,6 +17,10 @@
     said.classList.remove("skip");
   };
   const hideFailure = () => said.classList.add("skip");
+  const reportAbsence = () => {
+    announce("This no longer exists. The page shows its last state.");
+    said.classList.remove("skip");
+  };
 
   // Makes `old` equal to `fresh` and changes only what differs, so that focus, selection and scroll position survive
   // and bars are animated. Elements with an id or a data-key are matched by it, others by position.
@@ -97,6 +101,11 @@
     if (answer.redirected) {
       location.reload();
       return true;
+    }
+    // It may come back under the same name.
+    if (answer.status === 404) {
+      reportAbsence();
+      return pause(10000);
     }
     if (!answer.ok) throw new Error(String(answer.status));
     hideFailure();

@@ -3,14 +3,21 @@
 use axum::{
     Form,
     extract::{Path, Query},
-    response::Redirect,
+    http::StatusCode,
+    response::{IntoResponse as _, Redirect, Response},
 };
 use client::{DeletionOptions, RevisionOptions};
 use maud::Html;
 use serde::Deserialize;
-use task_model::{OnFailure, Revision};
+use task_model::{OnFailure, Revision, api::ActKind};
 
-use crate::{error::PageError, page, session::PageReader};
+use super::forms::{check_first, explain_failure, find_newer_revision, prepare_revision};
+use crate::{
+    account::Permission,
+    error::PageError,
+    page::{self, RevertPage},
+    session::PageReader,
+};
 
 /// Query of the confirmation page for a deletion, and of its form.
 #[derive(Debug, Default, Deserialize)]
@@ -26,7 +33,7 @@ impl From<DeletionForm> for DeletionOptions {
         Self {
             prune_cluster_wide: false,
             prune_volumes: form.prune_volumes,
-            if_match: form.revision,
+            if_match: None,
             keep_objects: false,
         }
     }
@@ -37,6 +44,8 @@ pub async fn show_delete_form(
     Path(id): Path<String>,
     Query(asked): Query<DeletionForm>,
 ) -> Result<Html, PageError> {
+    reader.require(Permission::Tasks)?;
+
     let options = DeletionOptions::from(asked);
     let task = reader.client.get_status(&id).await?;
     let plan = reader
@@ -56,13 +65,34 @@ pub async fn delete_task(
     Path(id): Path<String>,
     Query(asked): Query<DeletionForm>,
 ) -> Result<Redirect, PageError> {
-    let accepted = reader.client.delete_task_with(&id, asked.into()).await?;
+    let client = prepare_revision(&reader.client, &id, asked.revision, &asked);
+    let accepted = client.delete_task_with(&id, asked.into()).await?;
     Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
 }
 
+/// Query of the form that stops a run.
+#[derive(Debug, Deserialize)]
+pub struct StopQuery {
+    /// Revision on the page, so that an outdated page cannot stop a later run.
+    revision: Option<Revision>,
+}
+
 /// Needs no confirmation, because the finished pieces stay.
-pub async fn stop_run(reader: PageReader, Path(id): Path<String>) -> Result<Redirect, PageError> {
+pub async fn stop_run(
+    reader: PageReader,
+    Path(id): Path<String>,
+    Query(asked): Query<StopQuery>,
+) -> Result<Redirect, PageError> {
     let task = reader.client.get_status(&id).await?;
+    if asked
+        .revision
+        .is_some_and(|shown| shown != task.desired_revision)
+    {
+        return Err(PageError::refuse(
+            412,
+            "nothing was stopped, because somebody has started the run again meanwhile",
+        ));
+    }
     reader.client.stop_run(&task.id.to_string()).await?;
     Ok(Redirect::to(&format!("/tasks/{}", task.id)))
 }
@@ -79,8 +109,27 @@ pub async fn approve_canary(
     Path(id): Path<String>,
     Form(asked): Form<ApprovalForm>,
 ) -> Result<Redirect, PageError> {
-    let accepted = reader.client.approve_canary(&id, asked.revision).await?;
-    Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
+    let task = reader.client.get_status(&id).await?.id.to_string();
+
+    if let Err(error) = reader.client.approve_canary(&task, asked.revision).await {
+        // After a second click, the revision may have left the step that takes approvals.
+        let history = reader
+            .client
+            .get_history(&task, Some(asked.revision.saturating_add(1)), 1)
+            .await?;
+        let mut acts = history
+            .revisions
+            .iter()
+            .filter(|entry| entry.revision == asked.revision)
+            .flat_map(|entry| &entry.acts);
+        if !error.has_code("no-canary")
+            || !acts.any(|act| act.kind == ActKind::Approved && act.time.is_some())
+        {
+            return Err(error.into());
+        }
+    }
+
+    Ok(Redirect::to(&format!("/tasks/{task}")))
 }
 
 /// Fields of the form that releases a commit.
@@ -110,6 +159,8 @@ pub struct RevertQuery {
 #[derive(Debug, Deserialize)]
 pub struct RevertForm {
     to: Revision,
+    /// Latest revision on the page.
+    revision: Option<Revision>,
     on_failure: Option<OnFailure>,
     #[serde(default)]
     confirm_prune: bool,
@@ -124,17 +175,32 @@ pub async fn show_revert_form(
     Path(id): Path<String>,
     Query(asked): Query<RevertQuery>,
 ) -> Result<Html, PageError> {
+    reader.require(Permission::Tasks)?;
+
     let task = reader.client.get_status(&id).await?;
-    Ok(page::confirm_revert(&task, asked.to, reader.signed_in()))
+    // Fails for a revision that does not exist or was rejected.
+    reader
+        .client
+        .get_rendered(&task.id.to_string(), Some(asked.to))
+        .await?;
+
+    let form = RevertPage {
+        to: asked.to,
+        latest: task.desired_revision,
+        ..RevertPage::default()
+    };
+    Ok(page::confirm_revert(&task, &form, reader.signed_in()))
 }
 
 pub async fn revert_task(
     reader: PageReader,
     Path(id): Path<String>,
     Form(asked): Form<RevertForm>,
-) -> Result<Redirect, PageError> {
+) -> Result<Response, PageError> {
+    let client = prepare_revision(&reader.client, &id, asked.revision, &asked);
     let RevertForm {
         to,
+        revision,
         on_failure,
         confirm_prune,
         prune_volumes,
@@ -147,6 +213,35 @@ pub async fn revert_task(
         take_over,
         ..RevisionOptions::default()
     };
-    let accepted = reader.client.revert_task(&id, to, &options).await?;
-    Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
+    let mut form = RevertPage {
+        to,
+        options,
+        ..RevertPage::default()
+    };
+    let mut status = StatusCode::UNPROCESSABLE_ENTITY;
+    let mut newer = None;
+    form.problems = check_first(client.plan_revert(&id, to, &form.options)).await;
+    if form.problems.is_empty() {
+        let error = match client.revert_task(&id, to, &form.options).await {
+            Ok(accepted) => {
+                return Ok(Redirect::to(&format!("/tasks/{}", accepted.id)).into_response());
+            }
+            Err(error) => error,
+        };
+
+        newer = find_newer_revision(&reader.client, &id, &error).await;
+        if newer.is_some() {
+            (status, form.outdated) = (StatusCode::CONFLICT, revision);
+        } else {
+            (status, form.problems) = explain_failure(error);
+        }
+    }
+
+    let task = reader.client.get_status(&id).await?;
+    form.latest = newer.or(revision).unwrap_or(task.desired_revision);
+    Ok((
+        status,
+        page::confirm_revert(&task, &form, reader.signed_in()),
+    )
+        .into_response())
 }

@@ -10,14 +10,13 @@ use axum::{
     response::Response,
 };
 use bootstrap::http::{is_from_this_computer, stream_written};
-use client::{Client, Error, Refusal, RunOutput, TaskFilter};
+use client::{Client, RunOutput, TaskFilter};
 use maud::Html;
 use pieces::{
     IoContext as _,
     local::{LocalRuns, RunFolder},
     results::{self, TableOrder},
 };
-use task_model::api::ProblemDetails;
 
 use super::{
     ANNOUNCEMENT_HEADER, PAUSE_HEADER, escape_header,
@@ -33,8 +32,6 @@ use crate::{
     session::PageReader,
 };
 
-/// Maximum number of runs on the overview.
-const MAX_LISTED_RUNS: usize = 30;
 /// Runs with more pieces have no preview of their output, because reading their journal takes too long.
 const MAX_PREVIEWED_PIECES: u32 = 100_000;
 
@@ -76,7 +73,7 @@ impl VisibleRuns {
         };
         let mut runs: Vec<ListedRun> = tokio::task::spawn_blocking(list).await.unwrap_or_default();
         runs.sort_unstable_by_key(|run| std::cmp::Reverse(run.status.start));
-        runs.truncate(MAX_LISTED_RUNS);
+        runs.truncate(page::MAX_LISTED_RUNS);
         runs
     }
 
@@ -84,7 +81,7 @@ impl VisibleRuns {
     async fn find(&self, client: &Client, key: &str) -> Result<RunFolder, PageError> {
         let run = self.0.iter().find_map(|runs| runs.find_by_key(key));
         let run = run.ok_or_else(|| {
-            refuse(
+            PageError::refuse(
                 404,
                 "there is no such run, or it is shown only on the computer that ran it",
             )
@@ -96,29 +93,17 @@ impl VisibleRuns {
     }
 }
 
-fn refuse(status: u16, detail: impl ToString) -> PageError {
-    let body = ProblemDetails {
-        status,
-        detail: detail.to_string(),
-        ..ProblemDetails::default()
-    };
-    PageError(Error::Refused(Box::new(Refusal {
-        body,
-        ..Refusal::default()
-    })))
-}
-
 /// Reads files on a thread for blocking work.
 async fn read_files<T: Send + 'static>(
     read: impl FnOnce() -> pieces::Result<T> + Send + 'static,
 ) -> Result<T, PageError> {
     match tokio::task::spawn_blocking(read)
         .await
-        .map_err(|error| refuse(500, error))?
+        .map_err(|error| PageError::refuse(500, error))?
     {
         Ok(value) => Ok(value),
-        Err(error @ pieces::Error::Invalid { .. }) => Err(refuse(404, error.describe())),
-        Err(error) => Err(refuse(500, error)),
+        Err(error @ pieces::Error::Invalid { .. }) => Err(PageError::refuse(404, error.describe())),
+        Err(error) => Err(PageError::refuse(500, error)),
     }
 }
 

@@ -15,6 +15,7 @@ use serde::Deserialize;
 
 use crate::{
     ConsoleService,
+    account::Account,
     error::PageError,
     page::{self, LoginPage},
     session::{self, PageReader},
@@ -72,9 +73,7 @@ pub async fn log_in(
     Form(login): Form<LoginForm>,
 ) -> Response {
     let token = login.token.trim();
-    let Some(cookie) =
-        session::token_cookie(Some(token), service.secure_cookie).filter(|_| !token.is_empty())
-    else {
+    let Some(cookie) = session::token_cookie(Some(token), service.secure_cookie) else {
         return reject_token(
             &service,
             "This is not a token. Tokens start with mrt_.",
@@ -90,14 +89,13 @@ pub async fn log_in(
                 .await
                 .ok()
                 .and_then(Result::ok);
-            let sender =
-                sender.map(|sender| (format!("Token {}", sender.format_name()), sender.tenant));
-            let account = sender
-                .as_ref()
-                .map(|(name, tenant)| (name.as_str(), tenant));
+            let account = sender.map(|sender| {
+                let name = format!("Token {}", sender.format_name());
+                Account::new(&name, &sender.tenant, sender.scopes)
+            });
             let cookies = [
                 cookie,
-                session::account_cookie(account, service.secure_cookie),
+                session::account_cookie(account.as_ref(), service.secure_cookie),
             ];
             (
                 AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie))),
@@ -114,7 +112,7 @@ pub async fn log_in(
 }
 
 /// Checks a token, and returns the address to open. The tokens of organizers and of the administrator read no tasks, so
-/// they lead to a page about contests.
+/// they lead to the contests instead of a page about tasks.
 pub(super) async fn find_first_page<'a>(
     client: &Client,
     wanted: &'a str,
@@ -129,14 +127,10 @@ pub(super) async fn find_first_page<'a>(
         Err(error) => return Err(error),
     };
     match client.contests().await {
-        Ok(_)
-            if ["/standings", "/organize", "/costs"]
-                .iter()
-                .any(|path| wanted.starts_with(path)) =>
-        {
-            Ok(wanted)
+        Ok(_) if wanted == "/" || wanted.starts_with("/tasks") || wanted.starts_with("/upload") => {
+            Ok("/standings")
         }
-        Ok(_) => Ok("/standings"),
+        Ok(_) => Ok(wanted),
         // This installation has no contests.
         Err(error) if error.status() == Some(404) => Err(refusal),
         Err(error) => Err(error),

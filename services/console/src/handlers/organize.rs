@@ -94,7 +94,7 @@ fn explain_failure(error: Error) -> (StatusCode, Vec<Problem>) {
             vec![Problem::error("unavailable", message)],
         );
     }
-    super::explain_failure(error)
+    super::forms::explain_failure(error)
 }
 
 /// Returns the lines of a text that are not blank, trimmed.

@@ -6,7 +6,6 @@ use axum::{
     response::{AppendHeaders, IntoResponse, Redirect, Response},
 };
 use client::Error;
-use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
 use task_model::{
     TenantName,
@@ -16,17 +15,18 @@ use task_model::{
 use super::login::{end_session, find_first_page, keep_local, render_form};
 use crate::{
     ConsoleService,
+    account::Account,
     error::PageError,
     page::{self, LoginPage},
-    session::{PageReader, account_cookie, cookie_value, token_cookie},
+    session::{PageReader, account_cookie, format_cookie, read_cookie, token_cookie},
 };
 
 /// Path to which the provider sends the browser.
 pub const CALLBACK_PATH: &str = "/login/callback";
 /// Name of the cookie of a login that has begun.
 const COOKIE: &str = "marea_login";
-/// Seconds that a person has to log in.
-const LOGIN_SECONDS: u32 = 900;
+/// Time that a person has to log in.
+const LOGIN_TIME: cookie::time::Duration = cookie::time::Duration::minutes(15);
 /// Maximum length of the address to open afterwards. Escaped, it has to fit into a cookie.
 const MAX_NEXT_BYTES: usize = 1_000;
 
@@ -79,10 +79,7 @@ pub async fn begin_login(
     })
     .expect("it has only texts");
     (
-        [(
-            header::SET_COOKIE,
-            create_cookie(&service, &begun, LOGIN_SECONDS),
-        )],
+        [(header::SET_COOKIE, create_cookie(&service, Some(&begun)))],
         Redirect::to(&login.url),
     )
         .into_response()
@@ -95,12 +92,12 @@ pub async fn complete_login(
     headers: HeaderMap,
     Query(ProviderResponse { code, state }): Query<ProviderResponse>,
 ) -> Response {
-    let cookie = cookie_value(&headers, COOKIE).unwrap_or_default();
+    let cookie = read_cookie(&headers, COOKIE).unwrap_or_default();
     let Ok(BegunLogin {
         verifier,
         next,
         tenant,
-    }) = serde_json::from_str(&percent_decode_str(&cookie).decode_utf8_lossy())
+    }) = serde_json::from_str(&cookie)
     else {
         let why =
             "this browser has not asked for this login, or it has taken too long; sign in again";
@@ -133,15 +130,20 @@ pub async fn complete_login(
         .await
         .unwrap_or("/");
     let account = account_cookie(
-        Some((&session.person, &session.tenant)),
+        Some(&Account::new(
+            &session.person,
+            &session.tenant,
+            session.scopes.clone(),
+        )),
         service.secure_cookie,
     );
     let cookies = token_cookie(Some(&session.token), service.secure_cookie).into_iter();
-    let cookies = cookies.chain([account, create_cookie(&service, "", 0)]);
+    let cookies = cookies.chain([account, create_cookie(&service, None)]);
     let cookies = AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie)));
-    match request.tenant.is_none() && !session.other_tenants.is_empty() {
-        true => (cookies, page::render_tenant_choice(&session, next)).into_response(),
-        false => (cookies, Redirect::to(next)).into_response(),
+    if request.tenant.is_none() && !session.other_tenants.is_empty() {
+        (cookies, page::render_tenant_choice(&session, next)).into_response()
+    } else {
+        (cookies, Redirect::to(next)).into_response()
     }
 }
 
@@ -160,17 +162,14 @@ fn find_callback(service: &ConsoleService, headers: &HeaderMap) -> String {
     )
 }
 
-fn create_cookie(service: &ConsoleService, content: &str, seconds: u32) -> HeaderValue {
-    let content = utf8_percent_encode(content, NON_ALPHANUMERIC);
-    let secure = if service.secure_cookie {
-        "; Secure"
-    } else {
-        ""
-    };
-    let text = format!(
-        "{COOKIE}={content}; HttpOnly; SameSite=Lax; Path=/login; Max-Age={seconds}{secure}"
-    );
-    HeaderValue::from_str(&text).expect("it is escaped")
+fn create_cookie(service: &ConsoleService, content: Option<&str>) -> HeaderValue {
+    format_cookie(
+        COOKIE,
+        content,
+        "/login",
+        Some(LOGIN_TIME),
+        service.secure_cookie,
+    )
 }
 
 async fn report_failure(service: &ConsoleService, error: Error, next: &str) -> Response {

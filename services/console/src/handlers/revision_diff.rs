@@ -26,6 +26,17 @@ pub async fn show_page(
 ) -> Result<Html, PageError> {
     let client = &reader.client;
     let task = client.get_status(&id).await?;
+    if let Some(missing) = [from, to]
+        .into_iter()
+        .find(|number| !(1..=task.desired_revision).contains(number))
+    {
+        let detail = format!(
+            "revision {missing} not found; the latest is {}",
+            task.desired_revision
+        );
+        return Err(PageError::refuse(404, detail));
+    }
+
     let (old, new) = tokio::join!(
         client.get_rendered(&id, Some(from)),
         client.get_rendered(&id, Some(to))

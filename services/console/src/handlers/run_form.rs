@@ -5,7 +5,7 @@ mod last_run;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Display,
+    fmt::{Debug, Display},
 };
 
 use axum::{
@@ -13,7 +13,7 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse as _, Redirect, Response},
 };
-use client::{Accepted, Error, RevisionOptions};
+use client::{Accepted, Client, Error, RevisionOptions};
 use computation::{
     Computation, DEFAULT_RETRIES, InputFile, MAX_INPUT_BYTES, Part, PartContainer, Workers,
     split_arguments, write_manifests,
@@ -24,9 +24,10 @@ use task_model::{Problem, TaskId, TaskName, TaskServer};
 use uuid::Uuid;
 
 use self::last_run::{fill_form, keep_inputs, list_computations, read_last_run};
-use super::{derive_key, explain_failure};
+use super::forms::{explain_failure, find_newer_revision, prepare_new_task, prepare_revision};
 use crate::{
     ConsoleService,
+    account::Permission,
     error::PageError,
     page::{self, RunForm},
     session::PageReader,
@@ -45,6 +46,8 @@ pub async fn show_form(
     reader: PageReader,
     Query(query): Query<FormQuery>,
 ) -> Result<Response, PageError> {
+    reader.require(Permission::Tasks)?;
+
     let render = |form: RunForm| {
         page::render_run_form(
             &RunForm {
@@ -64,16 +67,18 @@ pub async fn show_form(
             ..RunForm::default()
         }));
     };
-    match read_last_run(&reader.client, &task)
+    let status = reader.client.get_status(&task).await?;
+    match read_last_run(&reader.client, &task, Some(status.desired_revision))
         .await?
         .and_then(fill_form)
     {
-        Some(form) => Ok(render(form)),
-        // The form cannot show all of this task, but its manifests can.
-        None => {
-            let id = reader.client.get_status(&task).await?.id;
-            Ok(Redirect::to(&format!("/tasks/{id}/replace")).into_response())
+        Some(mut form) => {
+            form.texts
+                .insert("revision".to_owned(), status.desired_revision.to_string());
+            Ok(render(form))
         }
+        // The form cannot show all of this task, but its manifests can.
+        None => Ok(Redirect::to(&format!("/tasks/{}/replace", status.id)).into_response()),
     }
 }
 
@@ -91,7 +96,7 @@ pub async fn run_computation(
     let inputs = files.map(|files| files.into_iter().map(|(_, file)| file).collect());
     let last = match form.text("task") {
         "" => Ok(None),
-        task => read_last_run(&reader.client, task).await,
+        task => read_last_run(&reader.client, task, form.latest()).await,
     };
     match last {
         Ok(last) => form.last_run = last,
@@ -110,17 +115,9 @@ pub async fn run_computation(
     match send_computation(&reader, &form, &computation).await {
         Ok(accepted) => Redirect::to(&format!("/tasks/{}", accepted.id)).into_response(),
         Err(error) => {
-            let form = RunForm {
-                taken_by: find_namesake(&reader, &form, &error).await,
-                ..form
-            };
-            let (status, problems) = explain_failure(error);
-            show_form_again(
-                form,
-                problems.into_iter().map(explain_taken_name).collect(),
-                status,
-                &reader,
-            )
+            form.taken_by = find_namesake(&reader, &form, &error).await;
+            let (status, problems) = explain_refusal(&reader.client, &mut form, error).await;
+            show_form_again(form, problems, status, &reader)
         }
     }
 }
@@ -130,22 +127,48 @@ async fn send_computation(
     form: &RunForm,
     computation: &Computation,
 ) -> Result<Accepted, Error> {
+    let client = prepare_run(&reader.client, form, computation);
     let options = RevisionOptions::default();
+
     match &form.last_run {
         Some(last) => {
-            reader
-                .client
+            client
                 .rerun_computation(&last.task.to_string(), computation, &options)
                 .await
         }
-        None => {
-            let key = derive_key(form.text("key"), computation);
-            reader
-                .client
-                .run_computation(computation, &options, key.as_deref())
-                .await
-        }
+        None => client.run_computation(computation, &options).await,
     }
+}
+
+/// Returns the client that sends the run of a form.
+fn prepare_run(client: &Client, form: &RunForm, content: &impl Debug) -> Client {
+    match (form.text("task"), form.latest()) {
+        (task, latest @ Some(_)) => prepare_revision(client, task, latest, content),
+        // The form of a new run may also be sent to the task that has its name.
+        (task, None) => prepare_new_task(client, form.text("key"), &(task, content)),
+    }
+}
+
+/// Returns the status and the problems with which a form is shown again. If it was outdated, the next attempt replaces
+/// the newer run.
+async fn explain_refusal(
+    client: &Client,
+    form: &mut RunForm,
+    error: Error,
+) -> (StatusCode, Vec<Problem>) {
+    let Some(newer) = find_newer_revision(client, form.text("task"), &error).await else {
+        return explain_failure(error);
+    };
+
+    form.texts.insert("revision".to_owned(), newer.to_string());
+    let message = format!(
+        "nothing was sent, because somebody has sent revision {newer} meanwhile; if you send this form again, it \
+         replaces that run"
+    );
+    (
+        StatusCode::CONFLICT,
+        vec![Problem::error("outdated", message)],
+    )
 }
 
 /// Returns the existing computation if a new one has the same name. The page then offers to run the existing one again.
@@ -157,7 +180,7 @@ async fn find_namesake(reader: &PageReader, form: &RunForm, error: &Error) -> Op
         .body
         .id
         .filter(|_| refusal.body.status == 409 && form.last_run.is_none())?;
-    read_last_run(&reader.client, &id.to_string())
+    read_last_run(&reader.client, &id.to_string(), None)
         .await
         .ok()
         .flatten()
@@ -175,17 +198,6 @@ fn show_form_again(
         page::render_run_form(&RunForm { problems, ..form }, reader.signed_in()),
     )
         .into_response()
-}
-
-/// Replaces the message about a taken name, which explains requests to the API.
-fn explain_taken_name(problem: Problem) -> Problem {
-    match problem.code.as_str() {
-        "name_taken" => Problem {
-            message: "another task has this name; choose another one".to_owned(),
-            ..problem
-        },
-        _ => problem,
-    }
 }
 
 /// Adds the texts and the names of the files to the form, and returns the files with the names of their fields.

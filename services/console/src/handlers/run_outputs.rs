@@ -170,12 +170,13 @@ pub(super) async fn read_run(client: &Client, task: &TaskStatus) -> Option<RunVi
         }
         decode_preview(&bytes)
     };
-    let output = match status.phase.has_ended() && status.output_bytes > 0 {
-        true => tokio::time::timeout(RESULT_TIMEOUT, read_output)
+    let output = if status.phase.has_ended() && status.output_bytes > 0 {
+        tokio::time::timeout(RESULT_TIMEOUT, read_output)
             .await
             .ok()
-            .flatten(),
-        false => None,
+            .flatten()
+    } else {
+        None
     };
     let read_table = async {
         client
@@ -183,12 +184,13 @@ pub(super) async fn read_run(client: &Client, task: &TaskStatus) -> Option<RunVi
             .await
             .ok()
     };
-    let table = match has_table_preview(&status) {
-        true => tokio::time::timeout(RESULT_TIMEOUT, read_table)
+    let table = if has_table_preview(&status) {
+        tokio::time::timeout(RESULT_TIMEOUT, read_table)
             .await
             .ok()
-            .flatten(),
-        false => None,
+            .flatten()
+    } else {
+        None
     };
     Some(RunView {
         status,

@@ -59,12 +59,18 @@ pub async fn show_list_changes(
 pub struct RuleQuery {
     #[serde(default)]
     since: Period,
+    /// Number of the page of decisions, from 0.
+    #[serde(default)]
+    page: usize,
 }
 
 async fn read_rule(
     reader: &PageReader,
     name: &str,
-    period: Period,
+    RuleQuery {
+        since: period,
+        page,
+    }: RuleQuery,
 ) -> Result<RuleDetails, PageError> {
     let client = &reader.client;
     let since = period.as_str();
@@ -78,6 +84,7 @@ async fn read_rule(
         decisions,
         series,
         period,
+        page,
         now: Timestamp::now(),
     })
 }
@@ -89,7 +96,7 @@ pub async fn show_rule(
     Query(asked): Query<RuleQuery>,
 ) -> Result<Html, PageError> {
     Ok(page::rule(
-        &read_rule(&reader, &name, asked.since).await?,
+        &read_rule(&reader, &name, asked).await?,
         service.is_simulated,
         reader.signed_in(),
     ))
@@ -103,7 +110,7 @@ pub async fn show_rule_changes(
 ) -> Result<(HeaderMap, Html), PageError> {
     Ok((
         live_headers(),
-        page::rule_live(&read_rule(&reader, &name, asked.since).await?),
+        page::rule_live(&read_rule(&reader, &name, asked).await?),
     ))
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::{
     extract::{Path, Query},
-    http::{HeaderMap, HeaderValue, StatusCode},
+    http::{HeaderMap, HeaderValue},
 };
 use client::Client;
 use maud::Html;
@@ -60,20 +60,9 @@ pub async fn show_changes(
 }
 
 /// Shows a runbook. They are part of the public manual, so this needs no token.
-pub async fn show_runbook(reader: PageReader, Path(name): Path<String>) -> (StatusCode, Html) {
-    match page::system::render_runbook(&name, reader.signed_in()) {
-        Some(runbook) => (StatusCode::OK, runbook),
-        None => (
-            StatusCode::NOT_FOUND,
-            page::failure(
-                404,
-                "No runbook has this name.",
-                &[],
-                false,
-                reader.signed_in(),
-            ),
-        ),
-    }
+pub async fn show_runbook(reader: PageReader, Path(name): Path<String>) -> Result<Html, PageError> {
+    page::system::render_runbook(&name, reader.signed_in())
+        .ok_or_else(|| PageError::refuse(404, "no runbook has this name"))
 }
 
 /// Returns the number of ballots of all contests that wait in the queues, if it is known.

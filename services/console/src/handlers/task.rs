@@ -143,7 +143,10 @@ async fn read_newest_history(
         .iter()
         .take(page::MAX_REVISIONS)
         .map(|revision| (revision.revision, revision.state));
-    if newest.eq(known.iter().map(|entry| (entry.revision, entry.state))) {
+    // An approval changes only the step of the trial.
+    if task.trial_step.is_none()
+        && newest.eq(known.iter().map(|entry| (entry.revision, entry.state)))
+    {
         return known;
     }
     let read = timeout(
@@ -247,6 +250,10 @@ pub async fn show_manifests(
         reader.client.get_rendered(&id, which.revision)
     );
     // A delete has no source files, and a rejected revision is not rendered; the page says so.
+    let sources = match (sources, &rendered) {
+        (Err(error), Err(_)) => return Err(error.into()),
+        (sources, _) => sources,
+    };
     let shown = RevisionManifests {
         revision: which.revision.unwrap_or(task.desired_revision),
         sources: none_if_absent(sources)?.unwrap_or_default(),
@@ -275,12 +282,10 @@ pub async fn show_history(
     let before = first
         .and_then(<[_]>::first)
         .map(|newest| newest.revision + 1);
-    // Without it, only the images and the names of tokens are missing.
     let history = reader
         .client
         .get_history(&task.id.to_string(), before, page::HISTORY_PAGE_SIZE)
-        .await
-        .unwrap_or_default();
+        .await?;
     Ok(page::task_history(
         &task,
         &history.revisions,

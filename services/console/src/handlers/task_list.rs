@@ -18,6 +18,8 @@ use crate::{
 
 /// Tasks per page.
 const PAGE_SIZE: usize = 50;
+/// Maximum number of requests for one page. Each searches 2,000 tasks for a name.
+const MAX_REQUESTS: usize = 25;
 
 /// Query of the list. An unknown state selects all.
 #[derive(Debug, Deserialize)]
@@ -44,14 +46,24 @@ async fn read_tasks(reader: &PageReader, asked: ListQuery) -> Result<TaskList, P
         state: state.map(State::as_str),
         name: Some(name.as_str()).filter(|name| !name.is_empty()),
     };
-    let page = reader
-        .client
-        .list_tasks(wanted, asked.cursor.as_deref(), PAGE_SIZE)
-        .await?;
+    let mut tasks = vec![];
+    let mut next = asked.cursor.clone();
+    for _ in 0..MAX_REQUESTS {
+        let page = reader
+            .client
+            .list_tasks(wanted, next.as_deref(), PAGE_SIZE - tasks.len())
+            .await?;
+        tasks.extend(page.tasks);
+        next = page.next;
+        if wanted.name.is_none() || next.is_none() || tasks.len() >= PAGE_SIZE {
+            break;
+        }
+    }
+
     Ok(TaskList {
-        tasks: page.tasks,
+        tasks,
         applications: vec![],
-        next: page.next,
+        next,
         state,
         name,
         cursor: asked.cursor,
@@ -83,6 +95,11 @@ pub async fn show_changes(
     Query(asked): Query<ListQuery>,
 ) -> Result<(HeaderMap, Html), PageError> {
     let list = read_tasks(&reader, asked).await?;
-    let headers = HeaderMap::from_iter([(super::PAUSE_HEADER, HeaderValue::from_static("2000"))]);
+    let pause = if list.name.is_empty() {
+        "2000"
+    } else {
+        "15000"
+    };
+    let headers = HeaderMap::from_iter([(super::PAUSE_HEADER, HeaderValue::from_static(pause))]);
     Ok((headers, page::task_list_live(&list, Timestamp::now())))
 }

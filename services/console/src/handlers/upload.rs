@@ -1,38 +1,36 @@
 //! Forms that submit manifests.
 
-mod last_text;
-
-use std::time::Duration;
+mod last_revision;
 
 use axum::{
     extract::{Multipart, Path, multipart::MultipartError},
     http::StatusCode,
     response::{IntoResponse, Redirect, Response},
 };
-use client::{Client, Error, Upload};
+use client::{Error, Upload};
 use maud::Html;
 use task_model::{OnFailure, Problem, SourceFile, TaskName};
 use uuid::Uuid;
 
-use self::last_text::{is_same_text, read_last_text};
-use super::{derive_key, explain_failure};
+use self::last_revision::{is_same_text, join_shown_files, repeat_options};
+use super::forms::{
+    check_first, explain_failure, find_newer_revision, prepare_new_task, prepare_revision,
+};
 use crate::{
+    account::Permission,
     error::PageError,
     page::{self, UploadForm},
     session::PageReader,
 };
 
-/// Longest time that a form waits for the check of its files.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+pub async fn show_form(reader: PageReader) -> Result<Html, PageError> {
+    reader.require(Permission::Tasks)?;
 
-pub async fn show_form(reader: PageReader) -> Html {
-    page::upload(
-        &UploadForm {
-            key: Uuid::now_v7().to_string(),
-            ..UploadForm::default()
-        },
-        reader.signed_in(),
-    )
+    let form = UploadForm {
+        key: Uuid::now_v7().to_string(),
+        ..UploadForm::default()
+    };
+    Ok(page::upload(&form, reader.signed_in()))
 }
 
 pub async fn submit_task(reader: PageReader, multipart: Multipart) -> Response {
@@ -41,33 +39,38 @@ pub async fn submit_task(reader: PageReader, multipart: Multipart) -> Response {
         Ok(chosen) => chosen,
         Err(problems) => return show_form_again(form, problems, &reader),
     };
+
     let name = match (form.name.as_str(), form.name.parse::<TaskName>()) {
         ("", _) => None,
         (_, Ok(name)) => Some(name),
         (_, Err(error)) => {
-            return show_form_again(
-                form,
-                vec![Problem::error("name", error.to_string()).at("name")],
-                &reader,
-            );
+            let problem = Problem::error("name", error.to_string()).at("name");
+            return show_form_again(form, vec![problem], &reader);
         }
     };
+
     send_files(form, chosen, name, &reader).await
 }
 
-/// Shows a form with the manifests of the last revision.
+/// Shows a form with the manifests and the options of the last revision.
 pub async fn show_replace_form(
     reader: PageReader,
     Path(id): Path<String>,
 ) -> Result<Html, PageError> {
+    reader.require(Permission::Tasks)?;
+
     let task = reader.client.get_status(&id).await?;
-    let text = read_last_text(&reader.client, &id)
-        .await
-        .unwrap_or_default();
-    let replaces = Some((task.id.to_string(), task.name.to_string()));
+    let id = task.id.to_string();
+    let (files, options) = reader
+        .client
+        .get_sources_and_options(&id, task.desired_revision)
+        .await?;
+
     let form = UploadForm {
-        text,
-        replaces,
+        text: join_shown_files(&files).unwrap_or_default(),
+        options: repeat_options(&options, task.delete_at, jiff::Timestamp::now()),
+        replaces: Some((id, task.name.to_string())),
+        latest: Some(task.desired_revision),
         ..UploadForm::default()
     };
     Ok(page::upload(&form, reader.signed_in()))
@@ -85,27 +88,29 @@ pub async fn replace_task(
     let read = read_form(multipart, &mut form).await;
     match reader.client.get_status(&id).await {
         Ok(task) => form.replaces = Some((id.clone(), task.name.to_string())),
-        Err(error) => return show_failure(form, error, &reader),
+        Err(error) => return show_failure(form, error, &reader).await,
     }
     let chosen = match read {
         Ok(chosen) => chosen,
         Err(problems) => return show_form_again(form, problems, &reader),
     };
+
     // Chosen files replace the manifests with which the form began. Together, they would define objects twice.
     if !chosen.is_empty()
         && !form.text.is_empty()
-        && let Some(last) = read_last_text(&reader.client, &id).await
-        && is_same_text(&last, &form.text)
+        && let Ok(files) = reader.client.get_sources(&id, form.latest).await
+        && join_shown_files(&files).is_some_and(|last| is_same_text(&last, &form.text))
     {
         form.text.clear();
     }
+
     send_files(form, chosen, None, &reader).await
 }
 
 /// Sends the chosen files and the text, and leads to the task. Shows the form again if there is nothing to send, or if
-/// the revision would be rejected.
+/// the revision would be refused.
 async fn send_files(
-    mut form: UploadForm,
+    form: UploadForm,
     chosen: Vec<SourceFile>,
     name: Option<TaskName>,
     reader: &PageReader,
@@ -123,49 +128,28 @@ async fn send_files(
         });
     }
     if upload.files.is_empty() {
-        return show_form_again(
-            form,
-            vec![Problem::error("empty", "choose a file or paste a manifest")],
-            reader,
-        );
+        let problem = Problem::error("empty", "choose a file or paste a manifest");
+        return show_form_again(form, vec![problem], reader);
     }
+
     let task = form.replaces.as_ref().map(|(id, _)| id.as_str());
-    let key = derive_key(&form.key, &upload);
-    // A second check would refuse the objects that the first request has created.
-    if key.is_none() || key != form.checked_key {
-        match check_files(&reader.client, task, &upload).await {
-            Some(problems) if !problems.is_empty() => {
-                return show_form_again(form, problems, reader);
-            }
-            Some(_) => form.checked_key.clone_from(&key),
-            None => {}
-        }
+    let client = match task {
+        Some(id) => prepare_revision(&reader.client, id, form.latest, &upload),
+        None => prepare_new_task(&reader.client, &form.key, &upload),
+    };
+    let problems = check_first(client.plan_changes(task, &upload)).await;
+    if !problems.is_empty() {
+        return show_form_again(form, problems, reader);
     }
+
     let sent = match task {
-        Some(id) => reader.client.replace_task(id, &upload).await,
-        None => {
-            reader
-                .client
-                .submit_task_with_key(&upload, key.as_deref())
-                .await
-        }
+        Some(id) => client.replace_task(id, &upload).await,
+        None => client.submit_task(&upload).await,
     };
     match sent {
         Ok(accepted) => Redirect::to(&format!("/tasks/{}", accepted.id)).into_response(),
-        Err(error) => show_failure(form, error, reader),
+        Err(error) => show_failure(form, error, reader).await,
     }
-}
-
-/// Returns the problems for which a revision would be rejected. Returns `None` if the server does not respond soon; it
-/// accepts tasks even while the cluster is unavailable.
-async fn check_files(client: &Client, task: Option<&str>, upload: &Upload) -> Option<Vec<Problem>> {
-    let dry_run =
-        tokio::time::timeout(CHECK_TIMEOUT, Box::pin(client.plan_changes(task, upload))).await;
-    let Ok(Ok(plan)) = dry_run else { return None };
-    // If there are changes, the manifests are valid. A cluster may still refuse some of them in a dry run, for example
-    // a pod whose ServiceAccount does not exist yet.
-    let is_rejected = plan.changes.is_empty() && plan.problems.iter().any(Problem::is_error);
-    Some(if is_rejected { plan.problems } else { vec![] })
 }
 
 fn show_form_again(form: UploadForm, problems: Vec<Problem>, reader: &PageReader) -> Response {
@@ -178,7 +162,23 @@ fn show_form_again(form: UploadForm, problems: Vec<Problem>, reader: &PageReader
 }
 
 /// Shows the form again after a failed request.
-fn show_failure(form: UploadForm, error: Error, reader: &PageReader) -> Response {
+async fn show_failure(mut form: UploadForm, error: Error, reader: &PageReader) -> Response {
+    if let Some((id, _)) = &form.replaces
+        && let Some(newer) = find_newer_revision(&reader.client, id, &error).await
+    {
+        form.outdated = form.latest.replace(newer);
+        return (
+            StatusCode::CONFLICT,
+            page::upload(&form, reader.signed_in()),
+        )
+            .into_response();
+    }
+
+    if let Error::Refused(refusal) = &error
+        && error.has_code("name-taken")
+    {
+        form.taken_by = refusal.body.id;
+    }
     let (status, problems) = explain_failure(error);
     (
         status,
@@ -218,11 +218,17 @@ async fn read_form(
 }
 
 fn fill_in(form: &mut UploadForm, field: &str, text: String) {
+    let filled = (!text.trim().is_empty()).then(|| text.trim().to_owned());
+
     match field {
         "name" => text.trim().clone_into(&mut form.name),
         "text" => form.text = text,
         "key" => form.key = text,
-        "checked_key" => form.checked_key = Some(text),
+        "revision" => form.latest = text.parse().ok(),
+        "namespace" => form.options.namespace = filled,
+        "delete_after" => form.options.delete_after = filled,
+        "ready_deadline" => form.options.ready_deadline = filled,
+        "stable_for" => form.options.stable_for = filled,
         "on_failure" => form.options.on_failure = (text == "revert").then_some(OnFailure::Revert),
         "confirm_prune" => form.options.confirm_prune = text == "true",
         "prune_volumes" => form.options.prune_volumes = text == "true",

@@ -46,7 +46,7 @@ pub(super) fn render_application(status: &ApplicationStatus) -> Html {
                 }
             }
             @if report.state == ApplicationState::Behind && status.approval.is_none() {
-                form.actions method="post" action="/approve-commit" {
+                form.actions method="post" action="/approve-commit" data-needs="tasks" {
                     input type="hidden" name="name" value=(report.name);
                     input type="hidden" name="commit" value={ (report.commit) "-" (report.definition) };
                     button.primary { "Release commit " (shorten_commit(&report.commit)) " of " (report.name) }

@@ -11,7 +11,7 @@ use super::{
     format_number,
     frame::{Frame, NavigationItem},
 };
-use crate::time::render_age;
+use crate::{account::Account, time::render_age};
 
 /// Seconds after which the page reloads without script.
 const REFRESH: u32 = 10;
@@ -25,7 +25,7 @@ pub fn audit(
     contest: Option<&Contest>,
     number: usize,
     now: Timestamp,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let title = format!(
         "Audit of {}",

@@ -17,7 +17,7 @@ use super::{
     message::render_message,
     organize::manage_path,
 };
-use crate::time::format_exact;
+use crate::{account::Account, time::format_exact};
 
 /// Filters of every log. Fields with these names cannot be searched.
 pub const FILTERS: [&str; 5] = ["id", "voter", "verdict", "since", "until"];
@@ -78,7 +78,7 @@ impl BallotLog {
 }
 
 /// Renders the log page.
-pub fn ballots(log: &BallotLog, signed_in: Option<&str>) -> Html {
+pub fn ballots(log: &BallotLog, signed_in: Option<&Account>) -> Html {
     let name = &log.definition.name;
     let content = html! {
         h1 { "Ballots of " (log.definition.title) }
@@ -106,7 +106,7 @@ pub fn ballots(log: &BallotLog, signed_in: Option<&str>) -> Html {
 pub fn render_secret_log(
     definition: &Definition,
     state: ContestState,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let title = format!("Ballots of {}", definition.title);
     let content = html! {
@@ -221,6 +221,23 @@ fn render_ballots(log: &BallotLog, page: &LogPage) -> Html {
             @if log.cursor.is_some() { a.button href=(log.page_url(None)) { "Newest ballots" } }
             @if let Some(next) = &page.next { a.button href=(log.page_url(Some(next))) rel="next" { "Older ballots" } }
         }
+    }
+}
+
+/// Renders some ballots of a contest, without links.
+pub(super) fn render_excerpt(definition: &Definition, page: &LogPage) -> Html {
+    let log = BallotLog {
+        definition: definition.clone(),
+        state: ContestState::Open,
+        is_manageable: false,
+        asked: vec![],
+        cursor: None,
+        found: Ok(page.clone()),
+    };
+
+    html! {
+        @if !page.ballots.is_empty() { (render_table(&log, page)) }
+        @if !page.ballots.is_empty() && page.next.is_some() { p.hint { "The log may have older ones." } }
     }
 }
 

@@ -4,21 +4,22 @@ use std::collections::BTreeMap;
 
 use client::{DryRunResult, RevisionOptions};
 use maud::{Html, html};
-use task_model::{ObjectRef, Revision, TaskStatus};
+use task_model::{ObjectRef, Problem, Revision, TaskStatus};
 
 use super::{
     format_count,
     frame::{Frame, NavigationItem},
     objects::MANY_OBJECTS,
-    revision_options::render_options,
+    revision_options::{render_newer_revision, render_options},
 };
+use crate::account::Account;
 
 /// Renders the confirmation page for deleting a task, from a dry run of that deletion.
 pub fn confirm_delete(
     task: &TaskStatus,
     plan: &DryRunResult,
     prune_volumes: bool,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let deleted = select_objects(plan, "delete");
     let kept = select_objects(plan, "keep");
@@ -85,14 +86,33 @@ fn render_objects(objects: &[&ObjectRef]) -> Html {
     }
 }
 
+/// Content of the confirmation page for a revert.
+#[derive(Debug, Clone, Default)]
+pub struct RevertPage {
+    /// Revision to apply again.
+    pub to: Revision,
+    /// Latest revision of the task that the reader knows of.
+    pub latest: Revision,
+    /// Revision with which the form began, if somebody has sent a later one since.
+    pub outdated: Option<Revision>,
+    /// Ticked options.
+    pub options: RevisionOptions,
+    /// Problems of the last attempt.
+    pub problems: Vec<Problem>,
+}
+
 /// Renders the confirmation page for a revert.
-pub fn confirm_revert(task: &TaskStatus, to: Revision, signed_in: Option<&str>) -> Html {
+pub fn confirm_revert(task: &TaskStatus, form: &RevertPage, signed_in: Option<&Account>) -> Html {
+    let to = form.to;
     let content = html! {
         h1 { "Revert " (task.name) " to revision " (to) "?" }
+        @if let Some(seen) = form.outdated { (render_newer_revision(&task.id.to_string(), seen, form.latest)) }
+        @if !form.problems.is_empty() { div role="alert" { (super::render_problems(&form.problems)) } }
         p { "This applies revision " (to) " again, as a new revision. Objects that it does not contain are deleted." }
         (render_form(&format!("/tasks/{}/revert", task.id), task, &html! {
             input type="hidden" name="to" value=(to);
-            (render_options(&RevisionOptions::default(), true))
+            input type="hidden" name="revision" value=(form.latest);
+            (render_options(&form.options, true))
             button.primary type="submit" { "Revert to revision " (to) }
         }))
     };

@@ -11,7 +11,7 @@ use super::{
     organize::manage_path,
     standings::{Leader, find_leader, render_loss},
 };
-use crate::assets::CONTEST_STYLES;
+use crate::{account::Account, assets::CONTEST_STYLES};
 
 /// Seconds after which the page reloads without script, while standings may change.
 const REFRESH: u32 = 5;
@@ -49,7 +49,7 @@ pub(super) fn section_links(contest: &str, state: ContestState, shown: Section) 
 }
 
 /// Renders the page of a contest. `version` is that of its live part.
-pub fn contest(page: &ContestPage, version: &str, signed_in: Option<&str>) -> Html {
+pub fn contest(page: &ContestPage, version: &str, signed_in: Option<&Account>) -> Html {
     let standings = &page.standings;
     let period = page
         .period

@@ -12,6 +12,7 @@ use super::{
     organize::render_new_button,
     standings::{leader_label, state_badge},
 };
+use crate::account::Account;
 
 /// Seconds after which the page reloads without script.
 const REFRESH: u32 = 10;
@@ -39,7 +40,7 @@ pub struct ContestList {
 }
 
 /// Renders the list of contests.
-pub fn contests(list: &ContestList, signed_in: Option<&str>) -> Html {
+pub fn contests(list: &ContestList, signed_in: Option<&Account>) -> Html {
     let content = html! {
         h1 { "Contests" }
         (render_new_button())

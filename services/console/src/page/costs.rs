@@ -6,6 +6,7 @@ use pieces::format::{format_cost, format_decimal, format_number};
 use task_model::api::{UsageColumn, UsageReport, UsageRow};
 
 use super::frame::{Frame, NavigationItem};
+use crate::account::Account;
 
 /// Maximum number of rows on the page. The CSV has all.
 const MAX_ROWS: usize = 200;
@@ -19,7 +20,7 @@ const VIEWS: [(&str, &str); 5] = [
 ];
 
 /// Renders a report. `tenant` is the only one that was asked for, or empty.
-pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&str>) -> Html {
+pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&Account>) -> Html {
     let by = report
         .by
         .iter()

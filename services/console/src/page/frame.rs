@@ -1,10 +1,11 @@
-//! The frame of every page: head, navigation, footer. Also the error page.
+//! The frame of every page: head, navigation, footer.
 
 use maud::{DOCTYPE, Html, html};
-use task_model::Problem;
 
-use super::message::render_message;
-use crate::assets::{Asset, LIVE_SCRIPT, PAGE_STYLES};
+use crate::{
+    account::Account,
+    assets::{Asset, LIVE_SCRIPT, PAGE_STYLES},
+};
 
 /// Section of the navigation that a page belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,8 +26,8 @@ pub(super) struct Frame<'a> {
     /// Title of the page, without the name of the program.
     pub title: &'a str,
     pub place: NavigationItem,
-    /// Name of the reader, if they have signed in. It is empty if their browser has only the token.
-    pub signed_in: Option<&'a str>,
+    /// The reader, if they have signed in.
+    pub signed_in: Option<&'a Account>,
     /// Seconds after which the page reloads without script.
     pub refresh: Option<u32>,
     /// Style sheet that only some pages need.
@@ -34,7 +35,11 @@ pub(super) struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
-    pub(super) fn new(title: &'a str, place: NavigationItem, signed_in: Option<&'a str>) -> Self {
+    pub(super) fn new(
+        title: &'a str,
+        place: NavigationItem,
+        signed_in: Option<&'a Account>,
+    ) -> Self {
         Self {
             title,
             place,
@@ -50,7 +55,7 @@ impl<'a> Frame<'a> {
             (DOCTYPE)
             html lang="en" {
                 (self.render_head())
-                body {
+                body data-denied=[self.signed_in.map(Account::list_denied)] data-now=(jiff::Timestamp::now()) {
                     a.skip href="#main" { "Skip to content" }
                     (self.render_header())
                     main #main tabindex="-1" { (content) }
@@ -91,14 +96,14 @@ impl<'a> Frame<'a> {
                             li { a href="/" aria-current=[current(NavigationItem::Overview)] { "Overview" } }
                             li { a href="/system" aria-current=[current(NavigationItem::System)] { "System" } }
                             li { a href="/tasks" aria-current=[current(NavigationItem::Tasks)] { "Tasks" } }
-                            li { a href="/upload" aria-current=[current(NavigationItem::Upload)] { "Deploy" } }
+                            li data-needs="tasks" { a href="/upload" aria-current=[current(NavigationItem::Upload)] { "Deploy" } }
                             li { a href="/costs" aria-current=[current(NavigationItem::Costs)] { "Costs" } }
                             li { a href="/standings" aria-current=[current(NavigationItem::Contests)] { "Contests" } }
                             li { a href="/autoscaling" aria-current=[current(NavigationItem::Scaling)] { "Scaling" } }
                             li { a href="/releases" aria-current=[current(NavigationItem::Versions)] { "Versions" } }
                         }
                     }
-                    @if let Some(name) = self.signed_in {
+                    @if let Some(Account { name, .. }) = self.signed_in {
                         form.account method="post" action="/logout" {
                             @if !name.is_empty() { span { span.skip { "Signed in as " } (name) } }
                             button type="submit" { "Sign out" }
@@ -108,49 +113,4 @@ impl<'a> Frame<'a> {
             }
         }
     }
-}
-
-/// Renders an error page. With `retry` it reloads after a few seconds.
-pub fn failure(
-    status: u16,
-    text: &str,
-    errors: &[Problem],
-    retry: bool,
-    signed_in: Option<&str>,
-) -> Html {
-    let title = match status {
-        403 => "Access denied",
-        404 => "Not found",
-        412 => "Edit conflict",
-        400 | 409 | 413 | 415 | 422 => "Request rejected",
-        502..=504 => "Service unavailable",
-        _ => "Something went wrong",
-    };
-    let content = html! {
-        h1 { (title) }
-        p role="alert" { (render_message(&format_sentence(text))) }
-        @if !errors.is_empty() { (super::render_problems(errors)) }
-        p {
-            a href="/tasks" { "All tasks" } " · "
-            a href="/standings" { "All contests" } " · "
-            a href="/releases" { "All services" }
-        }
-    };
-    let frame = Frame {
-        refresh: retry.then_some(5),
-        ..Frame::new(title, NavigationItem::Elsewhere, signed_in)
-    };
-    frame.around(&content)
-}
-
-/// Returns an error message of the API, which begins in lower case, as a sentence.
-pub(super) fn format_sentence(text: &str) -> String {
-    let mut letters = text.chars();
-    let first = letters.next().into_iter().flat_map(char::to_uppercase);
-    let end = if text.ends_with(['.', '!', '?']) {
-        ""
-    } else {
-        "."
-    };
-    first.chain(letters).chain(end.chars()).collect()
 }

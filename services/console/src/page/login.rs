@@ -1,11 +1,12 @@
 //! The login page, and the choice of a tenant after a login.
 
+use document::text::format_sentence;
 use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use task_model::api::Session;
 
 use super::{
-    frame::{Frame, NavigationItem, format_sentence},
+    frame::{Frame, NavigationItem},
     message::render_message,
 };
 
@@ -78,7 +79,11 @@ pub fn render_tenant_choice(session: &Session, next: &str) -> Html {
     Frame::new(
         "Choose a tenant",
         NavigationItem::Elsewhere,
-        Some(&session.person),
+        Some(&crate::Account::new(
+            &session.person,
+            &session.tenant,
+            session.scopes.clone(),
+        )),
     )
     .around(&content)
 }

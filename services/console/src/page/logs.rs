@@ -9,6 +9,7 @@ use super::{
     message::render_message,
     topology::has_pods,
 };
+use crate::account::Account;
 
 /// Seconds after which the page reloads without script.
 const REFRESH: u32 = 10;
@@ -23,7 +24,7 @@ pub struct LogPart {
 }
 
 /// Renders the page with the logs of a task.
-pub fn logs(task: &TaskStatus, part: &LogPart, signed_in: Option<&str>) -> Html {
+pub fn logs(task: &TaskStatus, part: &LogPart, signed_in: Option<&Account>) -> Html {
     let object = utf8_percent_encode(&part.object, NON_ALPHANUMERIC);
     let path = |what| format!("/tasks/{}/logs/{what}?object={object}&after=", task.id);
     let content = html! {

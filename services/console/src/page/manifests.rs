@@ -9,6 +9,7 @@ use super::{
     objects::MANY_OBJECTS,
     revisions::{self, MAX_REVISIONS},
 };
+use crate::account::Account;
 
 #[cfg(test)]
 mod tests;
@@ -43,7 +44,7 @@ pub fn manifests(
     task: &TaskStatus,
     shown: &RevisionManifests,
     number: usize,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let RevisionManifests {
         revision,

@@ -32,6 +32,10 @@ pub(super) struct TreeNode {
     pub reason: String,
     pub message: String,
     pub since: Option<Timestamp>,
+    /// Time at which a pod was created.
+    pub created: Option<Timestamp>,
+    /// Restarts of a pod's containers.
+    pub restarts: u64,
     /// True for an object of the task, false for one that a controller has created.
     pub is_applied: bool,
     /// Strategy of the rollout, if this is the temporary copy of a Deployment.
@@ -54,6 +58,8 @@ impl TreeNode {
             reason: String::new(),
             message: String::new(),
             since: None,
+            created: None,
+            restarts: 0,
             is_applied: false,
             copy_for: None,
             hosts: vec![],
@@ -295,12 +301,14 @@ fn add_pods(owner: &mut TreeNode, mut pods: Vec<&PodStatus>) {
             health: Some(find_pod_health(pod)),
             reason: reason.clone(),
             message: pod.message.clone(),
+            created: pod.created,
+            restarts: pod.restarts,
             ..TreeNode::new(key)
         });
     }
 }
 
-fn find_pod_health(pod: &PodStatus) -> Health {
+pub(super) fn find_pod_health(pod: &PodStatus) -> Health {
     if pod.ready || pod.phase == "Succeeded" {
         Health::Healthy
     } else if pod.reason.is_empty() && pod.phase != "Failed" {

@@ -26,7 +26,7 @@ pub use strike::confirm_ballots;
 pub use texts::{MAX_MANAGED_TEXTS, list_typed_fields, render_texts_page};
 
 use super::frame::{Frame, NavigationItem};
-use crate::assets::CONTEST_STYLES;
+use crate::{account::Account, assets::CONTEST_STYLES};
 
 /// Path of the form for a new contest.
 pub const NEW_PATH: &str = "/organize/new";
@@ -47,10 +47,10 @@ pub fn manage_path(contest: &str) -> String {
 
 /// Renders the link to the form for a new contest.
 pub(super) fn render_new_button() -> Html {
-    html! { p.actions { a.button.primary href=(NEW_PATH) { "New contest" } } }
+    html! { p.actions data-needs="contests" { a.button.primary href=(NEW_PATH) { "New contest" } } }
 }
 
-fn render_page(title: &str, signed_in: Option<&str>, content: &Html) -> Html {
+fn render_page(title: &str, signed_in: Option<&Account>, content: &Html) -> Html {
     Frame {
         more_styles: Some(&CONTEST_STYLES),
         ..Frame::new(title, NavigationItem::Contests, signed_in)

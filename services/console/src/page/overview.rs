@@ -24,7 +24,7 @@ use super::{
     standings::TitledTally,
     system::{render_rate_chart, render_summary},
 };
-use crate::time::render_age;
+use crate::{account::Account, time::render_age};
 
 /// Seconds after which the page reloads without script.
 const REFRESH: u32 = 15;
@@ -108,7 +108,7 @@ pub struct Overview {
 }
 
 /// Renders the overview.
-pub fn overview(overview: &Overview, signed_in: Option<&str>) -> Html {
+pub fn overview(overview: &Overview, signed_in: Option<&Account>) -> Html {
     let content = html! {
         h1 { "Overview" }
         div #live data-changes="/changes/overview" { (overview_live(overview)) }
@@ -140,7 +140,7 @@ pub fn overview_live(overview: &Overview) -> Html {
         (render_section("contests", "/standings", "Open contests", &overview.contests, |all| render_contests(all, overview.flow.as_ref().ok())))
         @if !overview.local_runs.is_empty() { (render_local_runs(&overview.local_runs, now)) }
         (tasks::render_search())
-        (render_section("tasks", "/tasks", "Tasks", &overview.tasks, |page| tasks::render_tasks(page, now)))
+        (render_section("tasks", "/tasks", "Tasks", &overview.tasks, |page| tasks::render_tasks(page, overview.task_coverage, now)))
         div.parts {
             (render_section("scaling", "/autoscaling", "Scaling", &overview.scaling, |all| render_scaling(all, overview.is_simulated, now)))
             (render_section("versions", "/releases", "Versions", &overview.versions, versions::render_versions))
@@ -185,8 +185,8 @@ fn render_contests(contests: &[OpenContest], flow: Option<&Flow>) -> Html {
             }
         }
         p.actions {
-            a.button href=(NEW_PATH) { "New contest" }
-            @if contests.len() >= MAX_OPEN_CONTESTS { a.button href="/standings" { "All contests" } }
+            a.button href=(NEW_PATH) data-needs="contests" { "New contest" }
+            @if contests.len() >= MAX_OPEN_CONTESTS { a.button href="/standings" { "All contests (here: the first " (MAX_OPEN_CONTESTS) ")" } }
         }
     }
 }
@@ -262,6 +262,11 @@ fn render_scaling(scaling: &ScalingSteps, is_simulated: bool, now: Timestamp) ->
                     strong { (step.decision.from) " → " (step.decision.to) } (if is_simulated { " simulated replicas, " } else { " replicas, " }) (render_age(step.at, now))
                     div.soft { (render_message(&step.decision.reason.text)) }
                 }
+            }
+        }
+        @if let Some(steps) = &scaling.steps {
+            @if !steps.is_empty() && steps.len() < scaling.rules.len() {
+                p.hint { "The latest steps of " (steps.len()) " of " (format_count(scaling.rules.len(), "rule")) "." }
             }
         }
     }

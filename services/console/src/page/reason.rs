@@ -68,8 +68,9 @@ fn render_notices(task: &TaskStatus, explanation: &str) -> Html {
         .objects
         .iter()
         .filter(|status| NOTICED_REASONS.contains(&status.reason.as_str()));
-    let unexplained =
-        noticed.filter(|status| !explanation.starts_with(&format!("{} ", status.object)));
+    let unexplained: Vec<_> = noticed
+        .filter(|status| !explanation.starts_with(&format!("{} ", status.object)))
+        .collect();
     let problems = task
         .revisions
         .iter()
@@ -80,9 +81,12 @@ fn render_notices(task: &TaskStatus, explanation: &str) -> Html {
         .map(|problem| problem.object.as_str())
         .collect();
     html! {
-        @for status in unexplained.take(MAX_OBJECT_NOTICES) {
+        @for status in unexplained.iter().take(MAX_OBJECT_NOTICES) {
             @let is_problem = status.health == Health::Degraded;
             p.reason.bad[is_problem].busy[!is_problem] { (status.object) ": " (render_message(&status.message)) }
+        }
+        @if unexplained.len() > MAX_OBJECT_NOTICES {
+            p.hint { (format_phrase(unexplained.len() - MAX_OBJECT_NOTICES, "more object has", "more objects have")) " such a notice below." }
         }
         @if !deleted.is_empty() {
             p.reason.busy #deleted-claims {

@@ -13,6 +13,7 @@ use super::{
     TablePage, format_count,
     frame::{Frame, NavigationItem},
 };
+use crate::account::Account;
 use cell::render_cell;
 pub use service::{ServiceDetails, service, service_live};
 
@@ -108,7 +109,7 @@ fn build_url(path: &str, selection: &BoardSelection, number: usize) -> String {
 }
 
 /// Renders the board.
-pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: Option<&str>) -> Html {
+pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: Option<&Account>) -> Html {
     let changes = page.live_url("/changes/releases");
     let events = page.live_url("/changes/releases/events");
     let content = html! {

@@ -13,6 +13,7 @@ use super::{
     format_count,
     frame::{Frame, NavigationItem},
 };
+use crate::account::Account;
 
 /// Number of unchanged lines around each change.
 const CONTEXT: usize = 3;
@@ -56,7 +57,7 @@ enum DiffLine {
 }
 
 /// Renders the page with the differences.
-pub fn revision_diff(task: &TaskStatus, pair: &RevisionPair, signed_in: Option<&str>) -> Html {
+pub fn revision_diff(task: &TaskStatus, pair: &RevisionPair, signed_in: Option<&Account>) -> Html {
     let title = format!(
         "Changes to {} between revisions {} and {}",
         task.name, pair.from, pair.to

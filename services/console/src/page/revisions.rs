@@ -13,9 +13,13 @@ use task_model::{
 use super::{
     TablePage, format_count,
     frame::{Frame, NavigationItem},
+    message::render_message,
     task_state_badge,
 };
-use crate::time::{format_exact, render_age};
+use crate::{
+    account::Account,
+    time::{format_exact, render_age},
+};
 
 /// Maximum number of revisions on a page of their task.
 pub const MAX_REVISIONS: usize = task_model::status::SHOWN_REVISIONS;
@@ -54,7 +58,7 @@ pub fn task_history(
     history: &[HistoryEntry],
     number: usize,
     now: Timestamp,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let page = TablePage::new(number, HISTORY_PAGE_SIZE, task.revisions.len());
     let title = format!("History of {}", task.name);
@@ -142,6 +146,9 @@ fn render_row(
                 (task_state_badge(revision.state))
                 @if let Some(by) = revision.superseded_by { p.hint { "by revision " (by) } }
                 @if let Some(to) = task.find_automatic_revert(revision) { p.hint { "Reverted to revision " (to) } }
+                @for act in entry.iter().flat_map(|entry| &entry.acts) {
+                    p.hint { (act.describe()) @if let Some(time) = act.time { ", " (render_age(time, now)) } }
+                }
             }
             td.message role="cell" { (render_change(task, revision, entry)) }
             td.sender role="cell" data-label="by" { @if let Some(sender) = sender { (sender) } }
@@ -177,6 +184,7 @@ fn render_change(
                 @if provenance.uncommitted { ", with uncommitted changes" }
             }
         }
+        @if let Some(failure) = entry.and_then(|entry| entry.failure.as_ref()) { p.bad { (render_message(failure)) } }
         @for image in images.iter().take(MAX_IMAGES) { p.hint { code { (image) } } }
         @if images.len() > MAX_IMAGES { p.hint { (format_count(images.len() - MAX_IMAGES, "more image")) } }
     }
@@ -219,7 +227,7 @@ fn render_links(task: &TaskStatus, revision: &RevisionStatus) -> Html {
                 aria-label={ "Diff of revisions " (previous) " and " (number) } { "Diff" }
         }
         @if can_revert {
-            " " a href={ "/tasks/" (task.id) "/revert?to=" (number) } aria-label={ "Revert to revision " (number) } { "Revert" }
+            " " a href={ "/tasks/" (task.id) "/revert?to=" (number) } data-needs="tasks" aria-label={ "Revert to revision " (number) } { "Revert" }
         }
     }
 }

@@ -1,11 +1,12 @@
 //! Progress of a rollout: the steps of a canary or blue-green trial, and the replicas of workloads that are not ready.
 
+use document::text::format_sentence;
 use manifests::rollouts::RolloutStrategy;
 use maud::{Html, html};
 use schema::kinds::Kind;
 use task_model::{Health, ObjectStatus, State, TaskStatus, trial::TrialStep};
 
-use super::{format_count, frame::format_sentence, topology::Topology};
+use super::{format_count, topology::Topology};
 
 #[cfg(test)]
 mod tests;

@@ -10,17 +10,23 @@ use maud::{Html, html};
 use scaling::{ManualReplicas, Mode, RecordedDecision};
 
 use super::{
+    TablePage,
     chart::{Period, render_periods},
     frame::{Frame, NavigationItem},
     message::render_message,
     rules::{condition_badge, rule_path},
 };
-use crate::time::{format_exact, render_age};
+use crate::{
+    account::Account,
+    time::{format_exact, render_age},
+};
 
 /// Seconds after which the page reloads without script.
 const REFRESH: u32 = 10;
-/// Maximum number of decisions in the table.
-const MAX_DECISIONS: usize = 50;
+/// Decisions per page of the table.
+const PAGE_SIZE: usize = 50;
+/// Maximum number of decisions that the API returns.
+const MAX_DECISIONS: usize = 1_000;
 /// Choices for the length of a pause, in hours; 0 has no end.
 const PAUSES: [(u32, &str); 4] = [
     (0, "until somebody resumes it"),
@@ -48,19 +54,21 @@ pub struct RuleDetails {
     pub series: Vec<MeasurementSeries>,
     /// Period.
     pub period: Period,
+    /// Number of the page of decisions, from 0.
+    pub page: usize,
     /// End of the period.
     pub now: Timestamp,
 }
 
 /// Renders the page of a rule.
-pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: Option<&str>) -> Html {
+pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: Option<&Account>) -> Html {
     let RuleDetails { rule, period, .. } = details;
     let path = rule_path(&rule.name);
     let content = html! {
         div.heading { h1 { (rule.name) } (render_periods(&format!("{path}?"), &PERIODS, Some(*period))) }
         (super::render_simulation_note(is_simulated))
-        div #live data-changes={ (path) "/changes?since=" (period.as_str()) } { (rule_live(details)) }
-        (render_forms(rule, &path, signed_in))
+        div #live data-changes={ (path) "/changes?since=" (period.as_str()) "&page=" (details.page) } { (rule_live(details)) }
+        section data-needs="scaling" { (render_pause_form(rule, &path, signed_in)) }
         p { a href="/autoscaling" { "All scaling rules" } }
     };
     Frame {
@@ -107,6 +115,11 @@ fn render_facts(rule: &RuleStatus) -> Html {
                 }
             }
         }
+        @if rule.pause.is_some() || rule.manual.is_some() {
+            form.row method="post" action={ (rule_path(&rule.name)) "/resume" } data-needs="scaling" data-key="resume" {
+                button.primary type="submit" { "Resume" }
+            }
+        }
         @if let Some(problem) = &rule.problem { p.bad role="alert" { "Not applied: " (render_message(problem)) } }
         @if let Some(last) = last {
             ul {
@@ -123,10 +136,20 @@ fn render_decisions(details: &RuleDetails) -> Html {
     if details.decisions.is_empty() {
         return html! { p.soft { "No decisions in this period." } };
     }
+    let page = TablePage::new(details.page, PAGE_SIZE, details.decisions.len());
+    let path = format!(
+        "{}?since={}",
+        rule_path(&details.rule.name),
+        details.period.as_str()
+    );
     html! {
         div.scroll tabindex="0" role="region" aria-labelledby="decisions" #decision-table {
             table.cards role="table" {
-                caption { "Newest first; repeated decisions are left out" }
+                caption {
+                    "Newest first; repeated decisions are left out"
+                    @if let Some(rows) = page.describe() { "; " (rows) }
+                    @if details.decisions.len() >= MAX_DECISIONS { "; the period may have older ones" }
+                }
                 thead role="rowgroup" {
                     tr role="row" {
                         th scope="col" role="columnheader" { "Time" }
@@ -135,10 +158,11 @@ fn render_decisions(details: &RuleDetails) -> Html {
                     }
                 }
                 tbody role="rowgroup" {
-                    @for recorded in details.decisions.iter().take(MAX_DECISIONS) { (render_decision(recorded, details.now)) }
+                    @for recorded in page.select(&details.decisions) { (render_decision(recorded, details.now)) }
                 }
             }
         }
+        (page.render_links("decisions", |number| format!("{path}&page={number}#decisions")))
     }
 }
 
@@ -153,9 +177,8 @@ fn render_decision(recorded: &RecordedDecision, now: Timestamp) -> Html {
     }
 }
 
-/// Renders the forms that pause and resume the rule. They are outside of the live part, which would reset them.
-fn render_forms(rule: &RuleStatus, path: &str, signed_in: Option<&str>) -> Html {
-    let is_held = rule.pause.is_some() || rule.manual.is_some();
+/// Renders the form that pauses the rule. It is outside of the live part, which would reset it.
+fn render_pause_form(rule: &RuleStatus, path: &str, signed_in: Option<&Account>) -> Html {
     html! {
         h2 { "Pause" }
         @if rule.mode == Mode::Paused { p.hint { "The rule's file has " code { "mode: paused" } "." } }
@@ -173,9 +196,6 @@ fn render_forms(rule: &RuleStatus, path: &str, signed_in: Option<&str>) -> Html 
                 label for="down_only" { "Scale-down only" }
             }
             button type="submit" { "Pause" }
-        }
-        @if is_held {
-            form.row method="post" action={ (path) "/resume" } { button.primary type="submit" { "Resume" } }
         }
     }
 }

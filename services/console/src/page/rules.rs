@@ -11,7 +11,7 @@ use super::{
     message::render_message,
     render_problems,
 };
-use crate::time::render_age;
+use crate::{account::Account, time::render_age};
 
 #[cfg(test)]
 mod tests;
@@ -37,7 +37,7 @@ pub fn rules(
     number: usize,
     now: Timestamp,
     is_simulated: bool,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let content = html! {
         h1 { "Scaling rules" }

@@ -18,7 +18,7 @@ use pieces::{
 use self::figures::{render_map, render_workers};
 pub use self::table::piece_table;
 use super::frame::{Frame, NavigationItem};
-use crate::time::render_age;
+use crate::{account::Account, time::render_age};
 
 /// Seconds after which the page of a run in progress reloads without script.
 const REFRESH: u32 = 3;
@@ -28,6 +28,8 @@ const MAX_THUMBNAIL_BYTES: u64 = 4 << 20;
 const MAX_PICTURE_BYTES: u64 = 32 << 20;
 /// Maximum number of pictures in a gallery.
 const MAX_PICTURES: usize = 48;
+/// Maximum number of runs on the overview.
+pub const MAX_LISTED_RUNS: usize = 30;
 /// Types that browsers show as pictures, by the ends of names. SVG is missing, because it can contain scripts.
 const PICTURE_TYPES: [(&str, &str); 5] = [
     (".gif", "image/gif"),
@@ -100,7 +102,7 @@ fn phase_badge(phase: Phase) -> Html {
 }
 
 /// Renders the page of a run on this computer.
-pub fn local_run(view: &RunView, folder: &str, signed_in: Option<&str>) -> Html {
+pub fn local_run(view: &RunView, folder: &str, signed_in: Option<&Account>) -> Html {
     let name = &view.status.name;
     let content = html! {
         h1 { (name) }
@@ -129,6 +131,7 @@ pub(super) fn render_local_runs(runs: &[ListedRun], now: Timestamp) -> Html {
                     }
                 }
             }
+            @if runs.len() >= MAX_LISTED_RUNS { p.hint { "The newest " (MAX_LISTED_RUNS) " runs." } }
         }
     }
 }
@@ -254,6 +257,7 @@ fn render_result(view: &RunView) -> Html {
                         a href=(view.locate_file(file)) { img src=(view.locate_file(file)) alt=(file.path) title=(file.path) loading="lazy"; }
                     }
                 }
+                @if view.list_pictures(MAX_THUMBNAIL_BYTES).count() > MAX_PICTURES { p.hint { "The first " (MAX_PICTURES) " pictures." } }
             }
             @if !status.files.is_empty() { (render_files(view)) }
         }

@@ -19,6 +19,7 @@ use super::{
     message::{render_code, render_message},
     render_problems,
 };
+use crate::account::Account;
 
 /// Path of the form.
 pub(super) const PATH: &str = "/upload/computation";
@@ -52,6 +53,10 @@ pub struct LastRun {
 }
 
 impl RunForm {
+    /// Returns the revision whose values the form has shown, if a task runs again.
+    pub fn latest(&self) -> Option<task_model::Revision> {
+        self.text("revision").parse().ok()
+    }
     /// Returns the text of an input; empty if it is missing.
     pub fn text(&self, name: &str) -> &str {
         self.texts.get(name).map_or("", String::as_str)
@@ -106,7 +111,7 @@ pub fn runs_computation(task: &TaskStatus) -> bool {
 }
 
 /// Renders the page with the form.
-pub fn render_run_form(form: &RunForm, signed_in: Option<&str>) -> Html {
+pub fn render_run_form(form: &RunForm, signed_in: Option<&Account>) -> Html {
     let last = form.last_run.as_ref();
     let title = last.map_or("Run a computation".to_owned(), |last| {
         format!("Run {} again", last.computation.name)
@@ -144,6 +149,7 @@ pub fn render_run_form(form: &RunForm, signed_in: Option<&str>) -> Html {
 /// the files to keep are unknown, so the choice to keep them is hidden as well.
 fn render_hidden_inputs(form: &RunForm) -> Html {
     html! {
+        @if let Some(latest) = form.latest() { input type="hidden" name="revision" value=(latest); }
         @if let Some(last) = &form.last_run {
             input type="hidden" name="task" value=(last.task);
         } @else {
@@ -157,7 +163,7 @@ fn render_hidden_inputs(form: &RunForm) -> Html {
 fn render_computations(computations: &[(TaskId, TaskName)]) -> Html {
     html! {
         p {
-            "To run one again with other values, choose it: "
+            "To run a recent one again with other values, choose it: "
             @for (index, (task, name)) in computations.iter().enumerate() {
                 @if index > 0 { ", " }
                 a href={ (PATH) "?task=" (task) } { (name) }

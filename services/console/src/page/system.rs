@@ -7,6 +7,7 @@ mod pipelines;
 mod runbook;
 mod summary;
 
+use document::text::format_sentence;
 use maud::{Html, html};
 pub use runbook::{find_runbook_path, render_runbook};
 pub use summary::{render_rate_chart, render_summary};
@@ -18,10 +19,10 @@ use system_report::{
 use super::{
     Period,
     chart::render_periods,
-    frame::{Frame, NavigationItem, format_sentence},
+    frame::{Frame, NavigationItem},
     message::render_message,
 };
-use crate::{assets::SYSTEM_STYLES, time::format_exact};
+use crate::{account::Account, assets::SYSTEM_STYLES, time::format_exact};
 
 /// Seconds after which the page reloads without script.
 const REFRESH: u32 = 5;
@@ -35,7 +36,7 @@ const PERIODS: [Option<Period>; 3] = [
 ];
 
 /// Renders the page.
-pub fn render_page(flow: &Flow, period: Period, signed_in: Option<&str>) -> Html {
+pub fn render_page(flow: &Flow, period: Period, signed_in: Option<&Account>) -> Html {
     let content = html! {
         div.heading { h1 { "System" } (render_periods("/system?", &PERIODS, Some(period))) }
         div #live data-changes={ "/changes/system?since=" (period.as_str()) } { (render_live(flow, period)) }

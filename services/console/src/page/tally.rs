@@ -13,7 +13,7 @@ use super::{
     standings::{TitledTally, render_table, row_label},
     tally_period::render_period_choice,
 };
-use crate::assets::CONTEST_STYLES;
+use crate::{account::Account, assets::CONTEST_STYLES};
 
 /// Rows per page.
 pub const ROWS_PER_PAGE: usize = 200;
@@ -26,7 +26,7 @@ pub fn tally(
     rules: &Tally,
     key: &[String],
     date: Option<PeriodDate>,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let ranking = standings.tallies.get(&rules.name);
     let period = ranking.and_then(|ranking| ranking.period.as_ref());

@@ -27,7 +27,10 @@ use super::{
     topology::Topology,
     topology::has_pods,
 };
-use crate::time::{format_exact, render_age, render_time_left};
+use crate::{
+    account::Account,
+    time::{format_exact, render_age, render_time_left},
+};
 
 /// Seconds after which the page reloads without script, until the task reaches a final state.
 const REFRESH: u32 = 3;
@@ -59,7 +62,7 @@ pub fn task(
     details: &TaskDetails,
     chosen: &ObjectChoice,
     now: Timestamp,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let run = if details.run.is_some() {
         "run=true&"
@@ -94,31 +97,31 @@ fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Html {
                 a.button href=(path("logs")) data-key="logs" { "Logs" }
             }
             @if runs_computation(task) {
-                a.button href={ (run_form::PATH) "?task=" (task.id) } data-key="run" { "Run again" }
+                a.button href={ (run_form::PATH) "?task=" (task.id) } data-needs="tasks" data-key="run" { "Run again" }
             } @else if run.is_some() {
-                a.button href={ (COMMAND_PATH) "?task=" (task.id) } data-key="run" { "Run again" }
+                a.button href={ (COMMAND_PATH) "?task=" (task.id) } data-needs="tasks" data-key="run" { "Run again" }
             }
             @if run.is_some_and(|run| !run.status.phase.has_ended()) {
-                form method="post" action=(path("stop")) data-key="stop" {
+                form method="post" action={ (path("stop")) "?revision=" (task.desired_revision) } data-needs="tasks" data-key="stop" {
                     button title="End the pods, and keep the finished pieces" { "Stop" }
                 }
             }
             @if let Some(revision) = find_canary_revision(task) {
-                form method="post" action=(path("approve")) data-key={ "approve-" (revision) } {
+                form method="post" action=(path("approve")) data-needs="tasks" data-key={ "approve-" (revision) } {
                     input type="hidden" name="revision" value=(revision);
                     button.primary title="Promote the canary now" { "Approve revision " (revision) }
                 }
             }
             @if let Some(live) = task.live_revision.filter(|_| task.trial_step.is_some()) {
-                a.button href={ (path("revert")) "?to=" (live) } data-key="abort" title="Abort the rollout" {
+                a.button href={ (path("revert")) "?to=" (live) } data-needs="tasks" data-key="abort" title="Abort the rollout" {
                     "Revert to revision " (live)
                 }
             }
             @if !task.state.is_deletion() {
-                a.button href=(path("replace")) data-key="replace" { "Deploy new revision" }
+                a.button href=(path("replace")) data-needs="tasks" data-key="replace" { "Deploy new revision" }
             }
             @if task.state != State::RolledBack {
-                a.button.danger href=(path("delete")) data-key="delete" { "Delete" }
+                a.button.danger href=(path("delete")) data-needs="tasks" data-key="delete" { "Delete" }
             }
         }
     }
@@ -182,7 +185,7 @@ fn render_kept(task: &TaskStatus) -> Html {
         h3 { "Kept in the cluster" }
         ul { @for object in &task.kept { li { (object) " " span.soft { (object.namespace) } } } }
         @if has_claims && task.state == State::RolledBack {
-            p.hint {
+            p.hint data-needs="tasks" {
                 "The volume claims keep their data for the next task of this name. "
                 a href={ "/tasks/" (task.id) "/delete?prune_volumes=true" } { "Delete them" }
             }

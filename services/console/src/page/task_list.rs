@@ -13,7 +13,7 @@ use super::{
     reason::summarize_problem,
     render_task_state, run_form,
 };
-use crate::time::render_age;
+use crate::{account::Account, time::render_age};
 
 /// Path of the list.
 pub(super) const PATH: &str = "/tasks";
@@ -60,7 +60,7 @@ impl TaskList {
 }
 
 /// Renders the list of tasks.
-pub fn task_list(list: &TaskList, now: Timestamp, signed_in: Option<&str>) -> Html {
+pub fn task_list(list: &TaskList, now: Timestamp, signed_in: Option<&Account>) -> Html {
     let changes = list.page_url("/changes", list.cursor.as_deref());
     let content = html! {
         h1 { "Tasks" }
@@ -94,9 +94,9 @@ fn render_filter(list: &TaskList) -> Html {
                 }
             }
             button type="submit" { "Filter" }
-            a.button href="/upload" { "Deploy" }
-            a.button href=(super::COMMAND_PATH) { "Run a command" }
-            a.button href=(run_form::PATH) { "Run a computation" }
+            a.button href="/upload" data-needs="tasks" { "Deploy" }
+            a.button href=(super::COMMAND_PATH) data-needs="tasks" { "Run a command" }
+            a.button href=(run_form::PATH) data-needs="tasks" { "Run a computation" }
         }
     }
 }
@@ -131,8 +131,8 @@ fn render_empty(list: &TaskList) -> Html {
                     p { "No task with “" (name) "” in its name is " (state.as_str()) ". " a href=(PATH) { "Show all" } }
                 }
                 (None, _) => {
-                    p { "No tasks yet. " a href="/upload" { "Deploy manifests" } " here, or from a terminal:" }
-                    pre { code { "marea apply -f DIR --wait" } }
+                    p { "No tasks yet. " span data-needs="tasks" { a href="/upload" { "Deploy manifests" } " here, or from a terminal:" } }
+                    pre data-needs="tasks" { code { "marea apply -f DIR --wait" } }
                 }
             }
         }

@@ -130,7 +130,9 @@ fn pages() -> Vec<(&'static str, String)> {
         replaces: None,
         options: client::RevisionOptions::default(),
         key: EVIL.into(),
-        checked_key: Some(EVIL.into()),
+        latest: Some(2),
+        outdated: Some(1),
+        taken_by: None,
         problems: vec![Problem::error(EVIL, EVIL).at(EVIL).on(EVIL)],
     };
     let source = SourceFile {
@@ -143,7 +145,10 @@ fn pages() -> Vec<(&'static str, String)> {
         rendered: Some(rendered()),
     };
     vec![
-        ("list", task_list(&list_of, now, Some("")).into_string()),
+        (
+            "list",
+            task_list(&list_of, now, Some(&crate::Account::default())).into_string(),
+        ),
         (
             "task",
             super::task(
@@ -151,31 +156,59 @@ fn pages() -> Vec<(&'static str, String)> {
                 &TaskDetails::default(),
                 &ObjectChoice(Some(EVIL.into())),
                 now,
-                Some(""),
+                Some(&crate::Account::default()),
             )
             .into_string(),
         ),
         (
             "manifests",
-            manifests(&task, &shown, 0, Some("")).into_string(),
+            manifests(&task, &shown, 0, Some(&crate::Account::default())).into_string(),
         ),
         (
             "history",
-            task_history(&task, &[], 0, now, Some("")).into_string(),
+            task_history(&task, &[], 0, now, Some(&crate::Account::default())).into_string(),
         ),
-        ("upload", upload(&form, Some("")).into_string()),
+        (
+            "upload",
+            upload(&form, Some(&crate::Account::default())).into_string(),
+        ),
         (
             "delete",
-            confirm_delete(&task, &plan_deletion(&task), false, Some("")).into_string(),
+            confirm_delete(
+                &task,
+                &plan_deletion(&task),
+                false,
+                Some(&crate::Account::default()),
+            )
+            .into_string(),
         ),
-        ("revert", confirm_revert(&task, 1, Some("")).into_string()),
+        (
+            "revert",
+            confirm_revert(
+                &task,
+                &RevertPage {
+                    to: 1,
+                    problems: form.problems.clone(),
+                    ..RevertPage::default()
+                },
+                Some(&crate::Account::default()),
+            )
+            .into_string(),
+        ),
         (
             "failure",
-            failure(404, EVIL, &form.problems, true, Some("")).into_string(),
+            Failure {
+                errors: &form.problems,
+                reloads: true,
+                earlier_page: Some(EVIL),
+                ..Failure::new(404, EVIL)
+            }
+            .render(Some(&crate::Account::default()))
+            .into_string(),
         ),
         (
             "costs",
-            render_costs(&create_usage(), EVIL, Some("")).into_string(),
+            render_costs(&create_usage(), EVIL, Some(&crate::Account::default())).into_string(),
         ),
         (
             "login",
@@ -215,6 +248,7 @@ fn scaling_pages() -> [(&'static str, String); 2] {
     let all = serde_json::json!({ "rules": [rule], "problems": [Problem::error(EVIL, EVIL).at(EVIL).on(EVIL)] });
     let all: client::ScalingOverview = serde_json::from_value(all).expect("rules");
     let details = RuleDetails {
+        page: 0,
         rule: all.rules[0].clone(),
         decisions: vec![serde_json::from_value(decision).expect("a decision")],
         series: serde_json::from_value(series).expect("series"),
@@ -224,9 +258,19 @@ fn scaling_pages() -> [(&'static str, String); 2] {
     [
         (
             "rules",
-            super::rules(&all, 0, Timestamp::UNIX_EPOCH, false, Some("")).into_string(),
+            super::rules(
+                &all,
+                0,
+                Timestamp::UNIX_EPOCH,
+                false,
+                Some(&crate::Account::default()),
+            )
+            .into_string(),
         ),
-        ("rule", super::rule(&details, false, Some("")).into_string()),
+        (
+            "rule",
+            super::rule(&details, false, Some(&crate::Account::default())).into_string(),
+        ),
     ]
 }
 

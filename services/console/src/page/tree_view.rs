@@ -1,14 +1,14 @@
 //! Renders trees of objects as nested lists. The style sheet draws the lines between their cards.
 
+use document::text::format_sentence;
 use jiff::Timestamp;
-use manifests::rollouts::RolloutStrategy;
+use manifests::rollouts::{COPY_SUFFIX, RolloutStrategy};
 use maud::{Html, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use task_model::{Health, PodFailure, TaskId};
+use task_model::{Health, PodFailure, TaskId, object::NOT_PRUNED};
 
 use super::{
     format_count,
-    frame::format_sentence,
     health::{health_badge, health_tone},
     message::render_message,
     object_tree::TreeNode,
@@ -73,17 +73,23 @@ impl TreeView {
                     }
                 }
                 p {
-                    strong { (key.name) }
+                    strong {
+                        @if has_page(node) { a href=(self.locate_page(key)) title="Events and live YAML" { (key.name) } }
+                        @else { (key.name) }
+                    }
                     @match node.copy_for {
                         Some(RolloutStrategy::Canary { .. }) => { " " span.badge { "canary" } }
                         Some(RolloutStrategy::BlueGreen) => { " " span.badge { "new version" } }
                         None => {}
                     }
-                    @if has_log(node) { " " (self.render_log_link(key)) }
+                    @if has_log(node) { " " (render_log_link(self.task, &key.format())) }
                 }
                 @if self.shows_namespaces && node.is_applied { p.hint { "Namespace " (key.namespace) } }
                 @if !node.hosts.is_empty() { p.hint { (join_names(&node.hosts)) } }
                 @if !targets.is_empty() { p.hint { "Routes to " (join_names(&targets)) } }
+                @if let Some(created) = node.created {
+                    p.hint { "Created " (render_age(created, self.now)) ", " (format_count(node.restarts, "restart")) }
+                }
                 (self.render_state(node))
             }
         }
@@ -109,16 +115,29 @@ impl TreeView {
         }
     }
 
-    fn render_log_link(&self, key: &ObjectKey) -> Html {
-        let object = key.format();
-        let path = format!(
-            "/tasks/{}/logs?object={}",
+    fn locate_page(&self, key: &ObjectKey) -> String {
+        format!(
+            "/tasks/{}/object?object={}&namespace={}",
             self.task,
-            utf8_percent_encode(&object, NON_ALPHANUMERIC)
-        );
-
-        html! { a href=(path) aria-label={ "Logs of " (object) } { "Logs" } }
+            utf8_percent_encode(&key.format(), NON_ALPHANUMERIC),
+            utf8_percent_encode(&key.namespace, NON_ALPHANUMERIC)
+        )
     }
+}
+
+/// Renders the link to the logs of `Kind/name`.
+pub(super) fn render_log_link(task: TaskId, object: &str) -> Html {
+    let path = format!(
+        "/tasks/{task}/logs?object={}",
+        utf8_percent_encode(object, NON_ALPHANUMERIC)
+    );
+
+    html! { a href=(path) aria-label={ "Logs of " (object) } { "Logs" } }
+}
+
+/// Returns true for an object of the task's manifests, as opposed to the temporary ones of a trial.
+fn has_page(node: &TreeNode) -> bool {
+    node.is_applied && node.reason != NOT_PRUNED && !node.key.name.ends_with(COPY_SUFFIX)
 }
 
 /// Returns true if the API serves logs for a node. It does not for the Job of a CronJob.

@@ -2,12 +2,13 @@
 
 use client::RevisionOptions;
 use maud::{Html, html};
-use task_model::Problem;
+use task_model::{Problem, Revision, TaskId};
 
 use super::{
     frame::{Frame, NavigationItem},
-    revision_options::render_options,
+    revision_options::{render_file_options, render_newer_revision, render_options},
 };
+use crate::account::Account;
 
 /// Content of the form: the user's input and its problems.
 #[derive(Debug, Clone, Default)]
@@ -25,14 +26,18 @@ pub struct UploadForm {
     pub options: RevisionOptions,
     /// Random key of a form for a new task. With it, the form creates one task even if it is sent again.
     pub key: String,
-    /// Idempotency key of the content that has passed the check.
-    pub checked_key: Option<String>,
+    /// Latest revision of the task that the reader knows of.
+    pub latest: Option<Revision>,
+    /// Revision with which the form began, if somebody has sent a later one since.
+    pub outdated: Option<Revision>,
+    /// Task that already has the name.
+    pub taken_by: Option<TaskId>,
     /// Problems of the last attempt.
     pub problems: Vec<Problem>,
 }
 
 /// Renders the page with the form.
-pub fn upload(form: &UploadForm, signed_in: Option<&str>) -> Html {
+pub fn upload(form: &UploadForm, signed_in: Option<&Account>) -> Html {
     let (title, action) = match &form.replaces {
         Some((id, name)) => (
             format!("New revision of {name}"),
@@ -42,10 +47,16 @@ pub fn upload(form: &UploadForm, signed_in: Option<&str>) -> Html {
     };
     let content = html! {
         h1 { (title) }
+        @if let (Some((id, _)), Some(seen), Some(latest)) = (&form.replaces, form.outdated, form.latest) {
+            (render_newer_revision(id, seen, latest))
+        }
         @if !form.problems.is_empty() {
             section role="alert" aria-labelledby="refused" {
                 h2 #refused { (super::format_count(form.problems.len(), "problem")) }
                 (super::render_problems(&form.problems))
+                @if let Some(id) = form.taken_by {
+                    p { a href={ "/tasks/" (id) "/replace" } target="_blank" { "Deploy a new revision of " (form.name) " instead" } }
+                }
             }
         }
         form.stack method="post" action=(action) enctype="multipart/form-data" {
@@ -58,9 +69,9 @@ pub fn upload(form: &UploadForm, signed_in: Option<&str>) -> Html {
 
 fn render_fields(form: &UploadForm) -> Html {
     html! {
+        @if let Some(latest) = form.latest { input type="hidden" name="revision" value=(latest); }
         @if form.replaces.is_none() {
             input type="hidden" name="key" value=(form.key);
-            @if let Some(key) = &form.checked_key { input type="hidden" name="checked_key" value=(key); }
             div {
                 label for="name" { "Name" }
                 p.hint #name-hint { "Optional. Lower-case letters, digits and hyphens, starting with a letter." }
@@ -87,6 +98,7 @@ fn render_fields(form: &UploadForm) -> Html {
             textarea #text name="text" spellcheck="false" autocomplete="off"
                 aria-describedby=[form.replaces.is_some().then_some("text-hint")] { (form.text) }
         }
+        (render_file_options(&form.options))
         (render_options(&form.options, form.replaces.is_some()))
     }
 }

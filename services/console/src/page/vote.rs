@@ -23,6 +23,7 @@ use super::{
     message::render_message,
 };
 use crate::{
+    account::{Account, Permission},
     assets::CONTEST_STYLES,
     time::{format_period, render_local_time},
 };
@@ -79,7 +80,7 @@ fn page_title(definition: &Definition) -> String {
 }
 
 /// Renders the page with the form.
-pub fn vote(form: &VoteForm, signed_in: Option<&str>) -> Html {
+pub fn vote(form: &VoteForm, signed_in: Option<&Account>) -> Html {
     let title = page_title(&form.definition);
     let content = html! {
         h1 { (title) }
@@ -92,6 +93,9 @@ pub fn vote(form: &VoteForm, signed_in: Option<&str>) -> Html {
             _ => {},
         }
         @match form.state {
+            ContestState::Open if form.definition.tokens && signed_in.is_some_and(|account| !account.may(Permission::Ballots)) => {
+                div.note { p { "This contest takes ballots only with a token that has the scope " code { "ballots" } "." } }
+            }
             ContestState::Open => (render_fields(form)),
             ContestState::Upcoming => div.note { p { "This contest is not open yet." } },
             ContestState::Closed => div.note { p { "This contest is closed." } },

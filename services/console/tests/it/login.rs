@@ -150,9 +150,12 @@ async fn an_open_page_sends_no_further_requests_while_it_reloads_for_a_login() {
         Arc::new(AtomicUsize::new(0)),
     );
     let refuses = has_expired.clone();
-    let list = async move || match refuses.load(Ordering::Relaxed) {
-        true => StatusCode::UNAUTHORIZED.into_response(),
-        false => Json(json!({ "tasks": [task()], "next": null })).into_response(),
+    let list = async move || {
+        if refuses.load(Ordering::Relaxed) {
+            StatusCode::UNAUTHORIZED.into_response()
+        } else {
+            Json(json!({ "tasks": [task()], "next": null })).into_response()
+        }
     };
     let (is_slow, counter) = (has_expired.clone(), updates.clone());
     let delay_reload = move |request: Request, next: Next| {

@@ -144,7 +144,7 @@ pub async fn run(
         secrets,
     };
     let accepted = client
-        .start_command_run(id.as_deref(), sent, &revision_options, None)
+        .start_command_run(id.as_deref(), sent, &revision_options)
         .await
         .map_err(name_options)?;
 

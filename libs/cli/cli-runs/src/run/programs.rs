@@ -134,7 +134,7 @@ async fn send_computation(
         return Ok(client.rerun_computation(id, computation, options).await?);
     }
 
-    match client.run_computation(computation, options, None).await {
+    match client.run_computation(computation, options).await {
         // Somebody has created the task in the meantime.
         Err(error) if error.status() == Some(409) => {
             let task = client

@@ -19,6 +19,10 @@ const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 #[error("{}", .0.detail)]
 pub struct HttpError(Box<ErrorFields>);
 
+/// Extension of a response with the explanation of its error, for the page that a browser gets.
+#[derive(Clone)]
+pub(super) struct ErrorDetail(pub(super) String);
+
 #[derive(Debug)]
 struct ErrorFields {
     status: StatusCode,
@@ -123,7 +127,8 @@ impl IntoResponse for HttpError {
             errors,
         };
 
-        let mut response = (status, Json(body)).into_response();
+        let mut response = (status, Json(&body)).into_response();
+        response.extensions_mut().insert(ErrorDetail(body.detail));
         let headers = response.headers_mut();
         headers.insert(
             header::CONTENT_TYPE,

@@ -16,6 +16,7 @@ use super::{
     BodyLimits, HttpError,
     body::{BodyMemory, LimitedBody, RequestMemory},
     client_version::{VERSION, VERSION_HEADER, check_client_version, find_client_version},
+    error_page::Navigation,
     extract::too_large,
     guard::{Guard, single_header},
     meters::Meters,
@@ -47,12 +48,16 @@ pub(crate) async fn handle_request(
         .find_allowed_origin(request.headers(), request.uri().path())
         .cloned();
 
+    let navigation = Navigation::read(request.headers());
     let span = create_span(&method, path, request.headers());
     let handled = AssertUnwindSafe(state.answer_request(request, next))
         .catch_unwind()
         .instrument(span.clone())
         .await;
     let mut response = handled.unwrap_or_else(|_| panic_response(path));
+    if let Some(navigation) = navigation {
+        response = navigation.show_error(response);
+    }
 
     state.allow_reading(origin, response.headers_mut());
     response.headers_mut().insert(

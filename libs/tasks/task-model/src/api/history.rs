@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::session::format_sender;
-use crate::{Provenance, Revision, State};
+use crate::{OnFailure, Options, Provenance, Revision, State};
 
 /// One page of a task's revisions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +39,11 @@ pub struct HistoryEntry {
     pub live: bool,
     /// Containers with a new image, compared with the revision that was in the cluster before.
     pub images: Vec<ImageChange>,
+    /// Who has approved, aborted or reverted it, oldest first.
+    #[serde(default)]
+    pub acts: Vec<ReleaseAct>,
+    /// Its first error, or the reason why its pods did not run when it was replaced.
+    pub failure: Option<String>,
     /// Commit and message. A revert has the commit of the files that it applies again.
     #[serde(flatten)]
     pub provenance: Provenance,
@@ -60,6 +65,87 @@ impl HistoryEntry {
             }
         }
         described
+    }
+}
+
+/// Decision of a person about a revision.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct ReleaseAct {
+    /// The decision.
+    pub kind: ActKind,
+    /// A person, the id of a token, or `local`.
+    pub actor: String,
+    /// Note of that token, if it has one.
+    pub token_name: Option<String>,
+    /// Time of the decision, if it is known.
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime))]
+    pub time: Option<Timestamp>,
+}
+
+/// Kind of a decision about a revision.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum ActKind {
+    /// Its canary or its commit was approved.
+    Approved,
+    /// A revert has ended it before it was finished.
+    Aborted,
+    /// A revert has replaced it afterwards.
+    Reverted,
+}
+
+impl ReleaseAct {
+    /// Creates an act without the name of a token.
+    pub fn new(kind: ActKind, actor: String, time: Option<Timestamp>) -> Self {
+        Self {
+            kind,
+            actor,
+            token_name: None,
+            time,
+        }
+    }
+
+    /// Returns for example `approved by ci (3f9a0c51d2e7)`.
+    pub fn describe(&self) -> String {
+        let verb = match self.kind {
+            ActKind::Approved => "approved",
+            ActKind::Aborted => "aborted",
+            ActKind::Reverted => "reverted",
+        };
+        format!(
+            "{verb} by {}",
+            format_sender(&self.actor, self.token_name.as_deref())
+        )
+    }
+}
+
+/// Options that were sent with files, and that the next files get only if they repeat them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct FileOptions {
+    /// Namespace of the objects that name none; empty for the tenant's first one.
+    pub namespace: String,
+    /// Lifetime of the task, in seconds.
+    pub delete_after_seconds: Option<u32>,
+    /// Time that objects have to become healthy, in seconds.
+    pub ready_deadline_seconds: u32,
+    /// Time for which all new containers have to stay up, in seconds.
+    pub stable_for_seconds: Option<u32>,
+    /// Reaction to a failure.
+    pub on_failure: OnFailure,
+}
+
+impl From<&Options> for FileOptions {
+    fn from(options: &Options) -> Self {
+        Self {
+            namespace: options.namespace.clone(),
+            delete_after_seconds: options.delete_after_seconds,
+            ready_deadline_seconds: options.ready_deadline_seconds,
+            stable_for_seconds: options.stable_for_seconds,
+            on_failure: options.on_failure,
+        }
     }
 }
 

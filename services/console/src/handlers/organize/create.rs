@@ -25,6 +25,7 @@ use super::{
     split_lines,
 };
 use crate::{
+    account::Permission,
     error::PageError,
     page::organize::{self, NewContestForm},
     session::PageReader,
@@ -34,6 +35,7 @@ use crate::{
 pub(super) const NAME_TAKEN: &str = "name-taken";
 
 pub async fn show_form(reader: PageReader) -> Result<Html, PageError> {
+    reader.require(Permission::Contests)?;
     // Leads to the login before anything is typed.
     reader.client.contests().await?;
     let form = NewContestForm {
@@ -55,20 +57,21 @@ pub async fn show_preview(
             let answers = &Answers::default();
             let texts = Texts::for_request(&headers);
             let notice = Some(Notice::Preview);
-            let preview = match has_sheet(definition) {
-                true => Sheet {
+            let preview = if has_sheet(definition) {
+                Sheet {
                     definition,
                     round: Round::FIRST,
                     voter: "",
                     answers,
                     closes: None,
                 }
-                .render(texts, notice, &[]),
-                false => audience::Form {
+                .render(texts, notice, &[])
+            } else {
+                audience::Form {
                     notice,
                     ..audience::Form::new(definition, answers)
                 }
-                .render(texts),
+                .render(texts)
             };
             preview.into_response()
         }

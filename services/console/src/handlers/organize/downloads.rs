@@ -3,7 +3,7 @@
 use axum::{
     body::Body,
     extract::{Path, Query},
-    http::{StatusCode, header},
+    http::header,
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Error, LogPage, ROUND_PARAMETER};
@@ -17,7 +17,7 @@ use futures::{
 };
 use serde::Deserialize;
 
-use crate::{error::PageError, page, session::PageReader};
+use crate::{error::PageError, session::PageReader};
 
 /// Makes Excel read a file as UTF-8.
 const BYTE_ORDER_MARK: char = '\u{feff}';
@@ -106,7 +106,6 @@ pub async fn send_ballots(
     Query(asked): Query<DownloadQuery>,
 ) -> Result<Response, PageError> {
     let (_, definition) = reader.client.contest_defined(&name).await?;
-    let signed_in = reader.signed_in().map(str::to_owned);
     let log = LogReader {
         client: reader.client,
         name,
@@ -134,8 +133,7 @@ pub async fn send_ballots(
     if is_oldest_first {
         let Some(mut parts) = collect_pages(lines.boxed()).await? else {
             let text = "this log is too long for a download that begins with the oldest ballot; use `marea contest export`";
-            let failure = page::failure(422, text, &[], false, signed_in.as_deref());
-            return Ok((StatusCode::UNPROCESSABLE_ENTITY, failure).into_response());
+            return Err(PageError::refuse(422, text));
         };
         parts.push(heading);
         let parts = stream::iter(parts.into_iter().rev().map(Ok::<_, Error>));

@@ -10,14 +10,16 @@ use contests::Definition;
 use maud::Html;
 use task_model::Problem;
 
-use super::{explain_failure, split_lines};
+use super::{evening::is_stored, explain_failure, split_lines};
 use crate::{
+    account::Permission,
     error::PageError,
     page::organize::{self, EditForm, find_choice_field},
     session::PageReader,
 };
 
 pub async fn show_form(reader: PageReader, Path(name): Path<String>) -> Result<Html, PageError> {
+    reader.require(Permission::Contests)?;
     let (_, definition) = reader.client.contest_defined(&name).await?;
     let form = EditForm {
         revision: definition.revision().to_string(),
@@ -76,6 +78,10 @@ async fn store_names(
         .contest_defined(name)
         .await
         .map_err(explain_failure)?;
+    if is_applied(&definition, form) {
+        return Ok(());
+    }
+
     // Names belong to choices by their position, so an outdated form could give one choice the votes of another.
     if definition.revision().to_string() != form.revision {
         let message =
@@ -87,12 +93,28 @@ async fn store_names(
     }
     let changed = apply_form(&definition, form)
         .map_err(|problems| (StatusCode::UNPROCESSABLE_ENTITY, problems))?;
-    reader
+    match reader
         .client
         .replace_contest(&changed, definition.revision())
         .await
-        .map(drop)
-        .map_err(explain_failure)
+    {
+        Err(error) if !is_stored(&reader.client, &changed).await => Err(explain_failure(error)),
+        _ => Ok(()),
+    }
+}
+
+/// Returns true if a contest already has the question and the choices of a form, as after a second click.
+fn is_applied(definition: &Definition, form: &EditForm) -> bool {
+    let added = split_lines(&form.added);
+    let names = form.names.iter().enumerate();
+    let kept = names.filter(|(position, _)| !form.removed.contains(position));
+    let wanted = kept
+        .map(|(_, name)| name)
+        .chain(&added)
+        .map(|name| name.trim());
+
+    let choices = find_choice_field(definition).map_or(&[][..], |field| field.field_type.values());
+    definition.title == form.title.trim() && wanted.eq(choices.iter().map(String::as_str))
 }
 
 fn apply_form(definition: &Definition, form: &EditForm) -> Result<Definition, Vec<Problem>> {

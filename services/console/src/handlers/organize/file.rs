@@ -10,14 +10,16 @@ use contests::Definition;
 use maud::Html;
 use task_model::Problem;
 
-use super::explain_failure;
+use super::{create::NAME_TAKEN, evening::is_stored, explain_failure};
 use crate::{
+    account::Permission,
     error::PageError,
     page::organize::{self, ContestFileForm},
     session::PageReader,
 };
 
 pub async fn show_form(reader: PageReader) -> Result<Html, PageError> {
+    reader.require(Permission::Contests)?;
     // Leads to the login before anything is typed.
     reader.client.contests().await?;
     Ok(organize::render_file_form(
@@ -52,6 +54,23 @@ pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
                         reader.signed_in(),
                     )
                     .into_response();
+                }
+                // A second click finds the contest of the first.
+                Err(error)
+                    if error.has_code(NAME_TAKEN)
+                        && is_stored(&reader.client, &definition).await =>
+                {
+                    return Redirect::to(&organize::manage_path(&definition.name)).into_response();
+                }
+                Err(error) if error.has_code(NAME_TAKEN) => {
+                    let message = format!(
+                        "a contest is already named `{}`; change `name` in the file, or tick the option to replace it",
+                        definition.name
+                    );
+                    (
+                        StatusCode::CONFLICT,
+                        vec![Problem::error(NAME_TAKEN, message)],
+                    )
                 }
                 Err(error) => explain_failure(error),
             }

@@ -9,13 +9,13 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Error};
-use contests::Gate;
+use contests::{Gate, Round};
 use jiff::{SignedDuration, Timestamp};
 use maud::Html;
 use serde::Deserialize;
 use task_model::Problem;
 
-use super::parse_number;
+use super::{evening::suggest_copy_name, parse_number};
 use crate::{
     error::PageError,
     handlers::PAUSE_HEADER,
@@ -34,6 +34,8 @@ pub struct GateForm {
     open: bool,
     /// Minutes until the command takes effect; `None` is now.
     minutes: Option<String>,
+    /// Round on the page, so that an outdated page does not open or close a later one.
+    round: Option<Round>,
     /// True to close even if a jury lacks scores.
     #[serde(default)]
     is_confirmed: bool,
@@ -56,7 +58,11 @@ pub(super) async fn show_with_problems(
     uri: &Uri,
     problems: &[Problem],
 ) -> Result<Response, PageError> {
-    let managed = Box::pin(read_contest(&reader.client, name)).await?;
+    let (managed, copy_name) = tokio::join!(
+        Box::pin(read_contest(&reader.client, name)),
+        suggest_copy_name(&reader.client, name)
+    );
+    let managed = managed?;
     let base_url = audience::find_base_url(
         managed.contest.public_url().unwrap_or_default(),
         headers,
@@ -69,7 +75,13 @@ pub(super) async fn show_with_problems(
     };
     Ok((
         status,
-        organize::render_manage_page(&managed, &base_url, problems, reader.signed_in()),
+        organize::render_manage_page(
+            &managed,
+            &base_url,
+            copy_name.as_deref(),
+            problems,
+            reader.signed_in(),
+        ),
     )
         .into_response())
 }
@@ -87,7 +99,8 @@ pub async fn show_changes(
 async fn read_contest(client: &Client, name: &str) -> Result<ManagedContest, Error> {
     let (contest, definition) = client.contest_defined(name).await?;
     let top = if organize::list_typed_fields(&definition).next().is_some() {
-        MAX_MANAGED_TEXTS
+        // One more shows whether the list is cut.
+        MAX_MANAGED_TEXTS + 1
     } else {
         1
     };
@@ -118,6 +131,16 @@ pub async fn set_gate(
     uri: Uri,
     Form(form): Form<GateForm>,
 ) -> Result<Response, PageError> {
+    if let Some(round) = form.round
+        && reader.client.contest(&name).await?.gate().round > round
+    {
+        let problems = [Problem::error(
+            "outdated",
+            "nothing was changed, because somebody has cleared the votes meanwhile",
+        )];
+        return show_with_problems(&reader, &name, &headers, &uri, &problems).await;
+    }
+
     let at = match form
         .minutes
         .as_deref()
@@ -146,6 +169,7 @@ pub async fn set_gate(
                 &name,
                 &gaps,
                 form.minutes.as_deref(),
+                form.round,
                 reader.signed_in(),
             )
             .into_response());

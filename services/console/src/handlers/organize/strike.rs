@@ -5,11 +5,16 @@ use axum::{
     extract::{Path, Query},
     response::{IntoResponse as _, Redirect, Response},
 };
-use contests::strike::{StrikeCommand, has_shown_result};
+use client::{Client, Error, LogPage};
+use contests::{
+    Definition,
+    strike::{StrikeCommand, has_shown_result},
+};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 
 use crate::{
+    account::Permission,
     error::PageError,
     page::organize::{self, manage_path},
     session::PageReader,
@@ -28,11 +33,13 @@ pub async fn show_form(
     Path(name): Path<String>,
     Query(asked): Query<StrikeCommand>,
 ) -> Result<Response, PageError> {
+    reader.require(Permission::Contests)?;
     let (contest, definition) = reader.client.contest_defined(&name).await?;
     let gate = contest.gate();
     let is_shown = has_shown_result(&definition, &gate, contest.state);
     if !asked.concerns_judge(&definition) {
         let state = reader.client.find_strike_state(&name, &asked).await?;
+        let ballots = find_ballots(&reader.client, &definition, &asked).await?;
         let command = StrikeCommand {
             round: Some(gate.round),
             ..asked
@@ -41,6 +48,7 @@ pub async fn show_form(
             &definition,
             &command,
             Some(state),
+            ballots.as_ref(),
             is_shown,
             reader.signed_in(),
         )
@@ -67,6 +75,27 @@ pub async fn show_form(
     )
 }
 
+/// Returns the newest ballots that a command concerns. `None` if that would show how somebody has voted in secret.
+async fn find_ballots(
+    client: &Client,
+    definition: &Definition,
+    command: &StrikeCommand,
+) -> Result<Option<LogPage>, Error> {
+    if definition.is_secret() || definition.is_hidden("voter") && command.voter.is_some() {
+        return Ok(None);
+    }
+
+    let filter = match (&command.ballot, &command.voter) {
+        (Some(id), _) => ("id", id.as_str()),
+        (None, Some(voter)) => ("voter", voter.as_str()),
+        (None, None) => return Ok(None),
+    };
+    let found = client
+        .ballots(&definition.name, &[filter, ("limit", "20")])
+        .await?;
+    Ok(Some(found))
+}
+
 /// Leads to a page with the new state of the ballots.
 pub async fn apply_strike(
     reader: PageReader,
@@ -75,15 +104,19 @@ pub async fn apply_strike(
     Form(command): Form<StrikeCommand>,
 ) -> Result<Response, PageError> {
     let (contest, definition) = reader.client.contest_defined(&name).await?;
-    let state = match command.concerns_judge(&definition) {
-        true => None,
-        false => Some(reader.client.find_strike_state(&name, &command).await?),
+    let state = if command.concerns_judge(&definition) {
+        None
+    } else {
+        Some(reader.client.find_strike_state(&name, &command).await?)
     };
     if !is_confirmed && has_shown_result(&definition, &contest.gate(), contest.state) {
         return Ok(organize::confirm_ballots(
             &definition,
             &command,
             state,
+            find_ballots(&reader.client, &definition, &command)
+                .await?
+                .as_ref(),
             true,
             reader.signed_in(),
         )

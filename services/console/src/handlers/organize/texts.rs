@@ -13,6 +13,7 @@ use serde::Deserialize;
 use task_model::Problem;
 
 use crate::{
+    account::Permission,
     error::PageError,
     page::organize::{self, manage_path},
     session::PageReader,
@@ -59,6 +60,7 @@ pub async fn show_page(
     Path(name): Path<String>,
     Query(asked): Query<TextsQuery>,
 ) -> Result<Html, PageError> {
+    reader.require(Permission::Contests)?;
     render_page(&reader, &name, &asked.search, &[]).await
 }
 

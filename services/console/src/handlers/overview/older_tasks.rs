@@ -16,8 +16,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::page::{TaskCoverage, needs_attention};
 
-/// Maximum number of tasks in each state.
-const MAX_TASKS: usize = 10;
 /// States in which a task may need attention.
 const STATES: [State; 5] = [
     State::Failed,
@@ -26,7 +24,7 @@ const STATES: [State; 5] = [
     State::ApplyingInCluster,
     State::Done,
 ];
-/// Number of tasks per request in states in which most are fine. The API has no filter for health.
+/// Number of tasks per request. The API has no filter for health.
 const PAGE_SIZE: usize = 100;
 /// Maximum number of requests per state.
 const MAX_PAGES: usize = 10;
@@ -70,11 +68,6 @@ impl Search {
 
 /// Reads the newest tasks that need attention in one state. Returns `None` if a request fails.
 async fn search_state(client: Client, state: State) -> Option<FoundTasks> {
-    let limit = if matches!(state, State::Done | State::ApplyingInCluster) {
-        PAGE_SIZE
-    } else {
-        MAX_TASKS
-    };
     let mut tasks = vec![];
     let mut cursor = None;
 
@@ -84,14 +77,13 @@ async fn search_state(client: Client, state: State) -> Option<FoundTasks> {
             name: None,
         };
         let page = client
-            .list_tasks(filter, cursor.as_deref(), limit)
+            .list_tasks(filter, cursor.as_deref(), PAGE_SIZE)
             .await
             .ok()?;
 
         tasks.extend(page.tasks.into_iter().filter(needs_attention));
         cursor = page.next;
-        if cursor.is_none() || tasks.len() >= MAX_TASKS {
-            tasks.truncate(MAX_TASKS);
+        if cursor.is_none() {
             return Some(FoundTasks {
                 tasks,
                 coverage: TaskCoverage::All,

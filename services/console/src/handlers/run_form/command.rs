@@ -10,14 +10,16 @@ use computation::{
     CommandRun, DEFAULT_MAX_WORKERS, FileRole, SecretValues, Workers, read_run_spec,
 };
 use pieces::{Parsed, RunOptions};
-use task_model::{Problem, TaskId, TaskName, limits::MAX_BODY_BYTES};
+use task_model::{Problem, Revision, TaskId, TaskName, limits::MAX_BODY_BYTES};
 use uuid::Uuid;
 
-use super::{FormQuery, accept_value, explain_taken_name, read_number, read_parts, read_settings};
+use super::{
+    FormQuery, accept_value, explain_refusal, prepare_run, read_number, read_parts, read_settings,
+};
 use crate::{
     ConsoleService,
+    account::Permission,
     error::PageError,
-    handlers::{derive_key, explain_failure},
     page::{self, RunForm},
     session::PageReader,
 };
@@ -28,14 +30,16 @@ pub async fn show_form(
     reader: PageReader,
     Query(query): Query<FormQuery>,
 ) -> Result<Response, PageError> {
-    let last = match &query.task {
-        Some(task) => read_last_run(&reader.client, task)
-            .await?
-            .map(|run| (task, run)),
-        None => None,
-    };
+    reader.require(Permission::Tasks)?;
+
+    let mut last = None;
+    if let Some(task) = &query.task {
+        let latest = reader.client.get_status(task).await?.desired_revision;
+        let run = read_last_run(&reader.client, task, Some(latest)).await?;
+        last = run.map(|run| list_texts(task, latest, &run));
+    }
     let texts = match last {
-        Some((task, run)) => list_texts(task, &run),
+        Some(texts) => texts,
         None => vec![
             ("key", Uuid::now_v7().to_string()),
             ("min_workers", "1".to_owned()),
@@ -57,11 +61,15 @@ pub async fn show_form(
     .into_response())
 }
 
-async fn read_last_run(client: &Client, task: &str) -> Result<Option<CommandRun>, Error> {
-    Ok(read_run_spec(&client.get_sources(task, None).await?).map(|spec| spec.run))
+async fn read_last_run(
+    client: &Client,
+    task: &str,
+    revision: Option<Revision>,
+) -> Result<Option<CommandRun>, Error> {
+    Ok(read_run_spec(&client.get_sources(task, revision).await?).map(|spec| spec.run))
 }
 
-fn list_texts(task: &str, run: &CommandRun) -> Vec<(&'static str, String)> {
+fn list_texts(task: &str, latest: Revision, run: &CommandRun) -> Vec<(&'static str, String)> {
     let optional = [
         ("upload", &run.options.upload),
         (
@@ -87,6 +95,7 @@ fn list_texts(task: &str, run: &CommandRun) -> Vec<(&'static str, String)> {
     };
     let mut texts = vec![
         ("task", task.to_owned()),
+        ("revision", latest.to_string()),
         ("name", run.name.to_string()),
         ("image", run.image.clone()),
         ("shell", run.describe(None).show_command()),
@@ -134,11 +143,7 @@ pub async fn run_command(
             Ok(task) => return Redirect::to(&format!("/tasks/{task}")).into_response(),
             Err(error) => {
                 form.taken_by = find_namesake(&reader.client, &form, &error).await;
-                let (status, problems) = explain_failure(error);
-                (
-                    status,
-                    problems.into_iter().map(explain_taken_name).collect(),
-                )
+                explain_refusal(&reader.client, &mut form, error).await
             }
         },
     };
@@ -157,7 +162,7 @@ async fn find_namesake(client: &Client, form: &RunForm, error: &Error) -> Option
         .body
         .id
         .filter(|_| refusal.body.status == 409 && form.text("task").is_empty())?;
-    read_last_run(client, &id.to_string())
+    read_last_run(client, &id.to_string(), None)
         .await
         .ok()?
         .and(Some(id))
@@ -189,19 +194,19 @@ async fn send_run(
     run.options.upload = run.options.upload.filter(|_| files.is_empty());
     let task = Some(form.text("task")).filter(|task| !task.is_empty());
     if let Some(last) = match task {
-        Some(task) => read_last_run(client, task).await?,
+        Some(task) => read_last_run(client, task, form.latest()).await?,
         None => None,
     } {
         run = keep_other_fields(run, last, !files.is_empty());
     }
-    let key = derive_key(form.text("key"), &(&run, &files)).filter(|_| task.is_none());
+    let client = prepare_run(client, form, &(&run, &files));
     let sent = SentRun {
         run: &run,
         files: &files,
         secrets: &SecretValues::default(),
     };
     Ok(client
-        .start_command_run(task, sent, &RevisionOptions::default(), key.as_deref())
+        .start_command_run(task, sent, &RevisionOptions::default())
         .await?
         .id)
 }

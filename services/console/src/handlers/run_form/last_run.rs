@@ -28,11 +28,15 @@ pub async fn list_computations(client: &Client) -> Vec<(TaskId, TaskName)> {
         .collect()
 }
 
-/// Returns the last run of a task. Returns `None` if the task runs no computation, or a person has changed its
+/// Returns the run of a revision, by default the last one. Returns `None` if the task runs no computation, or a person has changed its
 /// manifests.
-pub async fn read_last_run(client: &Client, task: &str) -> Result<Option<LastRun>, Error> {
+pub async fn read_last_run(
+    client: &Client,
+    task: &str,
+    revision: Option<task_model::Revision>,
+) -> Result<Option<LastRun>, Error> {
     let status = client.get_status(task).await?;
-    let files = client.get_sources(task, None).await?;
+    let files = client.get_sources(task, revision).await?;
     Ok(read_manifests(&files).map(|computation| LastRun {
         task: status.id,
         computation,

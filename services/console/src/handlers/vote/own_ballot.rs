@@ -4,7 +4,7 @@
 use axum::http::{HeaderMap, HeaderValue};
 use contests::ballot::is_ballot_id;
 use jiff::{SignedDuration, Timestamp};
-use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::percent_decode_str;
 use uuid::Uuid;
 
 use crate::session;
@@ -41,7 +41,7 @@ impl OwnBallot {
 
     /// Reads the ballot from the request's cookie.
     pub fn from_headers(headers: &HeaderMap) -> Option<Self> {
-        Self::parse(&session::cookie_value(headers, COOKIE)?)
+        Self::parse(&session::read_cookie(headers, COOKIE)?)
     }
 
     fn parse(text: &str) -> Option<Self> {
@@ -63,7 +63,8 @@ impl OwnBallot {
 
     /// Returns the cookie that stores the ballot, valid for this contest's voting page only.
     pub fn cookie(&self, contest: &str, secure: bool) -> HeaderValue {
-        let id = utf8_percent_encode(&self.id, NON_ALPHANUMERIC);
+        // A dot separates the parts.
+        let id = self.id.replace('%', "%25").replace('.', "%2E");
         let sent = self.sent.map(|sent| {
             format!(
                 ".{}.{}",
@@ -72,10 +73,8 @@ impl OwnBallot {
             )
         });
         let sent = sent.unwrap_or_default();
-        let secure = if secure { "; Secure" } else { "" };
         let path = format!("/standings/{contest}/vote");
-        let cookie = format!("{COOKIE}={id}{sent}; HttpOnly; SameSite=Lax; Path={path}{secure}");
-        HeaderValue::from_str(&cookie).expect("escaped ids and contests' names are ASCII")
+        session::format_cookie(COOKIE, Some(&format!("{id}{sent}")), &path, None, secure)
     }
 
     /// Returns the id of a ballot that was sent less than a minute ago.

@@ -120,7 +120,10 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
         min_step: 1.0 / scale,
         format: &format,
     };
-    html! { (chart.render()) (chart.render_legend()) }
+    html! {
+        (chart.render()) (chart.render_legend())
+        @if lines.len() < board.ranking.total { p.hint { "The leading " (lines.len()) " rows." } }
+    }
 }
 
 /// Renders the ballots counted per second over time.

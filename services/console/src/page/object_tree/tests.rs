@@ -80,6 +80,8 @@ fn read_topology(manifests: &[Value]) -> Topology {
 
 fn pods_of(workload: &Value, owner: &str, reasons: &[&str]) -> ObjectPods {
     let create_pod = |(number, reason): (usize, &&str)| PodStatus {
+        created: None,
+        restarts: 0,
         name: format!("pod-{number}"),
         owner: owner.to_owned(),
         ready: reason.is_empty(),

@@ -5,6 +5,7 @@ use client::{Codes, Contest};
 use maud::{Html, html};
 
 use super::{manage_path, render_local_warning, render_page};
+use crate::account::Account;
 
 /// Maximum number of codes on a sheet. Each QR code adds 2 to 4 KB to the page.
 pub const MAX_PRINTED_CODES: u32 = 500;
@@ -23,7 +24,7 @@ pub struct CodeSheet {
 }
 
 /// Renders the page with the slips. Only they are printed, in the language of `texts`.
-pub fn render_code_sheet(sheet: &CodeSheet, texts: &Texts, signed_in: Option<&str>) -> Html {
+pub fn render_code_sheet(sheet: &CodeSheet, texts: &Texts, signed_in: Option<&Account>) -> Html {
     let CodeSheet {
         contest,
         codes,

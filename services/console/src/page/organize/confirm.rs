@@ -5,10 +5,10 @@ use contests::gate::ContestState;
 use maud::{Html, html};
 
 use super::{manage_path, render_page};
-use crate::page::format_count;
+use crate::{account::Account, page::format_count};
 
 /// Renders the question whether to clear the votes. `counted` is `None` if the standings cannot be read.
-pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: Option<&str>) -> Html {
+pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: Option<&Account>) -> Html {
     let path = manage_path(&contest.name);
     let content = html! {
         h1 { "Clear the votes of " (contest.title) "?" }
@@ -35,7 +35,8 @@ pub fn confirm_close(
     contest: &str,
     gaps: &[String],
     minutes: Option<&str>,
-    signed_in: Option<&str>,
+    round: Option<contests::Round>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let path = manage_path(contest);
     let content = html! {
@@ -45,6 +46,7 @@ pub fn confirm_close(
         form.row method="post" action={ (path) "/gate" } {
             input type="hidden" name="open" value="false";
             input type="hidden" name="is_confirmed" value="true";
+            @if let Some(round) = round { input type="hidden" name="round" value=(round); }
             @if let Some(minutes) = minutes { input type="hidden" name="minutes" value=(minutes); }
             a.button.primary href=(path) { "Keep open" }
             button.danger type="submit" { "Close anyway" }

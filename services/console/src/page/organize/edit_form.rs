@@ -8,6 +8,7 @@ use super::{
     fields::{Field, render_summary},
     manage_path, render_page,
 };
+use crate::account::Account;
 
 const TITLE: &str = "Edit question and choices";
 /// Name, label and hint of each field.
@@ -54,7 +55,7 @@ pub fn render_edit_form(
     contest: &str,
     form: &EditForm,
     problems: &[Problem],
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let [title, choices, added] = FIELDS.map(|(name, label, hint)| Field {
         name,

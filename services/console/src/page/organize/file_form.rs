@@ -5,7 +5,10 @@ use maud::{Html, html};
 use task_model::Problem;
 
 use super::{FILE_PATH, NEW_PATH, manage_path, render_page};
-use crate::page::{format_count, render_problems};
+use crate::{
+    account::Account,
+    page::{format_count, render_problems},
+};
 
 /// Name by which problems refer to the text in the form.
 const SHOWN_FILE_NAME: &str = "contest.yaml";
@@ -23,7 +26,7 @@ pub struct ContestFileForm {
 pub fn render_file_form(
     form: &ContestFileForm,
     problems: &[Problem],
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let content = html! {
         h1 { "Contest from a file" }
@@ -59,7 +62,7 @@ pub fn render_file_form(
 pub fn render_warnings(
     definition: &Definition,
     warnings: &[Problem],
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let content = html! {
         h1 { (definition.title) }

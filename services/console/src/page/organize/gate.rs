@@ -98,6 +98,7 @@ fn render_commands(managed: &ManagedContest) -> Html {
     let render_button = |label: &str, opens: bool| {
         html! {
             form.row method="post" action=(action) data-key=(label) {
+                input type="hidden" name="round" value=(managed.gate.round);
                 button type="submit" name="open" value=(if opens { "true" } else { "false" }) { (label) }
             }
         }
@@ -112,6 +113,7 @@ fn render_commands(managed: &ManagedContest) -> Html {
             @if managed.contest.state == ContestState::Open {
                 (render_button("Close now", false))
                 form.row method="post" action=(action) data-key="later" {
+                    input type="hidden" name="round" value=(managed.gate.round);
                     input type="hidden" name="open" value="false";
                     div {
                         label for="f-minutes" { "Minutes" }

@@ -12,6 +12,7 @@ use super::{
     manage_path, render_page,
     strike::{confirmed_path, render_result_warning},
 };
+use crate::account::Account;
 
 /// Renders the progress of a jury. It has no scores, so it may be on a projector. `round` is the one in which the
 /// reader may strike, if any.
@@ -68,7 +69,7 @@ pub fn confirm_strike(
     judge: &Judge,
     round: Round,
     is_result_shown: bool,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let path = manage_path(&definition.name);
     let choices = definition

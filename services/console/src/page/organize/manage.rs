@@ -9,9 +9,12 @@ use super::{
     find_choice_field, manage_live, manage_path, render_local_warning, render_page,
     strike::render_strike_search,
 };
-use crate::page::{
-    contest::{Section, section_links},
-    format_number,
+use crate::{
+    account::Account,
+    page::{
+        contest::{Section, section_links},
+        format_number,
+    },
 };
 
 /// Number of codes that the form suggests.
@@ -27,12 +30,13 @@ const FIELDS: [(&str, &str); 3] = [
     ("count", "How many"),
 ];
 
-/// Renders the page. `base_url` is the address at which phones reach Marea.
+/// Renders the page. `base_url` is the address at which phones reach Marea, and `copy_name` a free name for a copy.
 pub fn render_manage_page(
     managed: &ManagedContest,
     base_url: &str,
+    copy_name: Option<&str>,
     problems: &[Problem],
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let ManagedContest {
         contest,
@@ -63,7 +67,7 @@ pub fn render_manage_page(
             @if has_codes && can_change { section.part { (render_codes_form(definition, &path)) } }
             section.part { (render_downloads(definition, managed.gate.round, &path)) }
             @if can_change {
-                section.part { (render_changes(managed, &path)) }
+                section.part { (render_changes(managed, &path, copy_name)) }
                 section.part { (render_strike_search(definition)) }
             }
         }
@@ -136,13 +140,16 @@ fn render_downloads(definition: &Definition, round: Round, path: &str) -> Html {
                 a href={ (path) "/ballots.csv?round=" (earlier) } { "ballots" }
             }
         }
+        @if std::iter::successors(round.previous(), |round| round.previous()).nth(MAX_EARLIER_ROUNDS).is_some() {
+            p.hint { "For earlier rounds, use " code { "marea contest export --round" } "." }
+        }
     }
 }
 
-fn render_changes(managed: &ManagedContest, path: &str) -> Html {
+fn render_changes(managed: &ManagedContest, path: &str, copy_name: Option<&str>) -> Html {
     html! {
         h2 { "Edit" }
-        form.row method="post" action={ (path) "/copy" } {
+        form.row method="post" action={ (path) "/copy" @if let Some(name) = copy_name { "?name=" (name) } } {
             a.button href={ (path) "/clear" } { "Clear votes" }
             button type="submit" { "Copy contest" }
         }

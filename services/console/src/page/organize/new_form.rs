@@ -13,6 +13,7 @@ use super::{
     fields::{Field, RadioButton, render_summary},
     render_page,
 };
+use crate::account::Account;
 
 const TEMPLATES: [RadioButton<Template>; 6] = [
     (
@@ -169,7 +170,7 @@ pub struct NewContestForm {
 pub fn render_new_form(
     form: &NewContestForm,
     problems: &[Problem],
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let [
         title,

@@ -4,10 +4,14 @@ use contests::{
     Definition,
     strike::{MAX_STRUCK_BALLOTS, StrikeCommand, StrikeState},
 };
+use document::text::format_sentence;
 use maud::{Html, html};
 
 use super::{manage_path, render_page};
-use crate::page::{format_count, frame::format_sentence, message::render_message};
+use crate::{
+    account::Account,
+    page::{ballots::render_excerpt, format_count, message::render_message},
+};
 
 /// Returns the address of a form that strikes. The reader who sends it has read any warning.
 pub(super) fn confirmed_path(contest: &str) -> String {
@@ -31,7 +35,9 @@ pub(super) fn render_strike_search(definition: &Definition) -> Html {
         h2 { "Strike ballots" }
         p.hint {
             "For a test entry or a mistake. The next page asks first."
-            @if definition.is_secret() { " This vote is secret, so it takes only ids. To undo a rehearsal, clear the votes." }
+            @if definition.is_secret() { " This vote is secret, so no page shows the id of a ballot: only a program that has sent one knows it. "
+                "To undo a rehearsal, clear the votes."
+            }
         }
         @for (name, label) in inputs {
             form.row method="get" action={ (manage_path(&definition.name)) "/strike" } {
@@ -47,8 +53,9 @@ pub fn confirm_ballots(
     definition: &Definition,
     command: &StrikeCommand,
     state: Option<StrikeState>,
+    ballots: Option<&client::LogPage>,
     is_result_shown: bool,
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let [can_strike, can_restore] = state.map_or([!command.undo, command.undo], |state| {
         [
@@ -78,6 +85,7 @@ pub fn confirm_ballots(
         @if let Some(refusal) = refusal { p.bad role="alert" { (render_message(&format_sentence(&refusal))) } }
         @else {
             (render_result_warning(is_result_shown))
+            @if let Some(ballots) = ballots { (render_excerpt(definition, ballots)) }
             @if let Some(state) = state {
                 p #strike-state role="status" { "Counted: " (format_count(state.counted, "ballot")) ". Struck: " (format_count(state.struck, "ballot")) "." }
             }

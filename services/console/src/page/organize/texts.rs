@@ -5,9 +5,12 @@ use maud::{Html, html};
 use task_model::Problem;
 
 use super::{fields::render_summary, manage_path, render_page};
-use crate::page::{
-    contest::{Section, section_links},
-    format_count, format_number,
+use crate::{
+    account::Account,
+    page::{
+        contest::{Section, section_links},
+        format_count, format_number,
+    },
 };
 
 /// Maximum number of texts per field on the page that manages a contest.
@@ -48,7 +51,7 @@ pub(super) fn render_removal(definition: &Definition, standings: &Standings) -> 
                     @else { "A tap removes an answer from all pages. " a href=(path) { "Find or rename answers" } }
                 }
                 @if !standings.hidden {
-                    form.row method="post" action={ (path) "?to=manage" } {
+                    form.row method="post" action={ (path) "?to=manage" } data-needs="contests" {
                         input type="hidden" name="field" value=(field.name);
                         @for text in sort_texts(standings.list_texts(&field.name), MAX_MANAGED_TEXTS) {
                             button type="submit" name="remove" value=(text) data-key=(text) aria-label={ "Remove " (text) } {
@@ -56,6 +59,9 @@ pub(super) fn render_removal(definition: &Definition, standings: &Standings) -> 
                             }
                         }
                     }
+                }
+                @if !standings.hidden && standings.list_texts(&field.name).len() > MAX_MANAGED_TEXTS {
+                    p.hint { "These are the leading " (MAX_MANAGED_TEXTS) " answers." }
                 }
                 (render_restore(field, &format!("{path}?to=manage")))
             }
@@ -74,7 +80,7 @@ fn caption_texts(definition: &Definition, field: &BallotField) -> String {
 fn render_restore(field: &BallotField, action: &str) -> Html {
     html! {
         @if !field.removed.is_empty() {
-            form.row.restore method="post" action=(action) {
+            form.row.restore method="post" action=(action) data-needs="contests" {
                 input type="hidden" name="field" value=(field.name);
                 span.soft { (format_count(field.removed.len(), "answer")) " removed" }
                 button type="submit" name="restore" value=(field.removed.len()) { "Restore the last one" }
@@ -89,7 +95,7 @@ pub fn render_texts_page(
     standings: &Standings,
     search: &str,
     problems: &[Problem],
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let path = format!("{}/texts", manage_path(&definition.name));
     let wanted = search.trim().to_lowercase();
@@ -122,7 +128,7 @@ pub fn render_texts_page(
 fn render_text(field: &BallotField, text: &str, path: &str) -> Html {
     html! {
         li {
-            form.row method="post" action=(path) {
+            form.row method="post" action=(path) data-needs="contests" {
                 input type="hidden" name="field" value=(field.name);
                 input type="text" name="name" value=(text) aria-label={ "New name of " (text) } autocomplete="off";
                 button type="submit" name="rename" value=(text) aria-label={ "Rename " (text) } { "Rename" }

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use maud::{Html, html};
 use task_model::{State, TaskStatus};
 
-use crate::page::{reason::needs_attention, render_task_state, task_list};
+use crate::page::{TaskCoverage, reason::needs_attention, render_task_state, task_list};
 
 /// Maximum number of tasks in the table.
 const MAX_ROWS: usize = 10;
@@ -48,37 +48,40 @@ pub fn render_search() -> Html {
                 input.medium #name type="search" name="name" maxlength="52" autocomplete="off";
             }
             button type="submit" { "Search" }
-            a.button href="/upload" { "Deploy" }
+            a.button href="/upload" data-needs="tasks" { "Deploy" }
         }
     }
 }
 
 /// Renders the numbers by state, and the table.
-pub fn render_tasks(page: &TaskPage, now: Timestamp) -> Html {
+pub fn render_tasks(page: &TaskPage, coverage: TaskCoverage, now: Timestamp) -> Html {
     let tasks = &page.tasks;
     if tasks.is_empty() {
-        return html! { p { "No tasks yet. " a href="/upload" { "Deploy manifests" } " to create one." } };
+        return html! { p { "No tasks yet. " span data-needs="tasks" { a href="/upload" { "Deploy manifests" } " to create one." } } };
     }
     let mut shown: Vec<_> = tasks.iter().collect();
     // Stable, so the newest ones stay first.
     shown.sort_by_key(|task| find_urgency(task));
     shown.truncate(MAX_ROWS);
     html! {
-        (render_numbers(tasks))
-        @if page.next.is_some() { p.hint { "These numbers cover the newest tasks, and older ones that need attention." } }
+        (render_numbers(page, coverage))
+        @if page.next.is_some() { p.hint { "A number with + covers the newest tasks, and older ones that need attention." } }
         (task_list::render_table(&shown, "Tasks that need attention first, then the newest; deleted ones last", now))
         @if tasks.len() > MAX_ROWS { p { a href=(task_list::PATH) { "All tasks" } } }
     }
 }
 
-fn render_numbers(tasks: &[TaskStatus]) -> Html {
-    let count = |state| tasks.iter().filter(|task| task.state == state).count();
+fn render_numbers(page: &TaskPage, coverage: TaskCoverage) -> Html {
     html! {
         ul.numbers aria-label="Tasks by state" {
-            @for (state, number) in STATES.map(|state| (state, count(state))) {
+            @for state in STATES {
+                @let number = page.tasks.iter().filter(|task| task.state == state).count();
+                // All tasks in these states need attention, so the search has found the older ones.
+                @let is_searched = matches!(state, State::Failed | State::RollbackBlocked | State::Rejected);
+                @let is_complete = page.next.is_none() || (is_searched && coverage == TaskCoverage::All);
                 @if number > 0 {
                     li data-key=(state.as_str()) {
-                        a href={ (task_list::PATH) "?state=" (state.as_str()) } { (render_task_state(state)) " " (number) }
+                        a href={ (task_list::PATH) "?state=" (state.as_str()) } { (render_task_state(state)) " " (number) @if !is_complete { "+" } }
                     }
                 }
             }

@@ -10,6 +10,7 @@ use super::{
     cell::{render_link, render_version},
 };
 use crate::{
+    account::Account,
     page::frame::{Frame, NavigationItem},
     time::render_age,
 };
@@ -28,7 +29,7 @@ pub struct ServiceDetails {
 }
 
 /// Renders the page of a service.
-pub fn service(details: &ServiceDetails, signed_in: Option<&str>) -> Html {
+pub fn service(details: &ServiceDetails, signed_in: Option<&Account>) -> Html {
     let name = details.service.row.name.as_str();
     let content = html! {
         p { a href=(PATH) { "← All services" } }

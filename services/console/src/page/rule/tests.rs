@@ -19,6 +19,7 @@ fn details(decisions: Vec<RecordedDecision>, points: serde_json::Value) -> RuleD
     });
     let series = json!([{"name": "load", "unit": "requests/s", "points": points}]);
     RuleDetails {
+        page: 0,
         rule: serde_json::from_value(rule).expect("a rule"),
         decisions,
         series: serde_json::from_value(series).expect("series"),

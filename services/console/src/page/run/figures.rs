@@ -1,17 +1,12 @@
 //! Figures of a run: its pieces, and its workers over time.
 
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
 
 use maud::{Html, html};
-use pieces::{
-    RunStatus,
-    format::{format_count, format_seconds},
-};
+use pieces::{RunStatus, format::format_count};
 
 use super::{MAX_THUMBNAIL_BYTES, RunView};
-
-/// Width and height of the figure with the workers, in its own units.
-const PLOT: (f64, f64) = (100.0, 40.0);
+use crate::page::chart::{Line, LineChart, LineStyle};
 
 /// Renders one square per piece or group of pieces. While the run is in progress, a square shows the picture of its
 /// piece.
@@ -52,38 +47,44 @@ pub(super) fn render_map(view: &RunView) -> Html {
     }
 }
 
-/// Renders the number of workers over time, as steps.
+/// Renders the number of workers over time, as steps. Of several numbers within a second, it shows the highest.
 pub(super) fn render_workers(status: &RunStatus) -> Html {
-    let most = status
-        .workers
-        .iter()
-        .map(|sample| sample.workers)
-        .max()
-        .unwrap_or_default()
-        .max(1);
-    let (width, height) = PLOT;
-    let mut steps = format!("M0 {height}");
+    let start = status.started().as_second();
+    let end = start + (status.seconds.ceil() as i64).max(1);
+    let now = status.workers.last().map_or(0, |sample| sample.workers);
+
+    let mut by_second = BTreeMap::from([(end, now)]);
     for sample in &status.workers {
-        let x = width * sample.seconds / status.seconds.max(f64::EPSILON);
-        let _ = write!(
-            steps,
-            "H{:.2}V{:.2}",
-            x.min(width),
-            height * (1.0 - f64::from(sample.workers) / f64::from(most))
-        );
+        let workers = by_second
+            .entry(end.min(start + sample.seconds as i64))
+            .or_default();
+        *workers = sample.workers.max(*workers);
     }
-    let now = format_count(
-        status.workers.last().map_or(0, |sample| sample.workers),
-        "worker",
-    );
+    let most = by_second.values().copied().max().unwrap_or_default();
+
+    let line = Line {
+        name: "workers".to_owned(),
+        color: Some(0),
+        style: LineStyle::Steps,
+        values: by_second
+            .values()
+            .map(|workers| Some(f64::from(*workers)))
+            .collect(),
+    };
+    let chart = LineChart {
+        summary: &format!("Up to {}", format_count(most, "worker")),
+        times: &Vec::from_iter(by_second.into_keys()),
+        range: [start, end],
+        lines: &[line],
+        has_zero: true,
+        is_reversed: false,
+        shows_times: false,
+        min_step: 1.0,
+        format: &|workers| workers.to_string(),
+    };
+
     html! {
-        div.plot {
-            span.high { (most) }
-            span.low { "0" }
-            svg viewBox={ "0 -1 " (width) " " (height + 2.0) } preserveAspectRatio="none" role="img"
-                aria-label={ "Up to " (format_count(most, "worker")) } { path d={ (steps) "H" (width) } {} }
-            div.times { span { "start" } span { (format_seconds(status.seconds)) } }
-        }
-        @if !status.phase.has_ended() { p.hint { "Now: " (now) "." } }
+        figure.chart { (chart.render()) }
+        @if !status.phase.has_ended() { p.hint { "Now: " (format_count(now, "worker")) "." } }
     }
 }

@@ -7,7 +7,10 @@ use pieces::{
     results::{SortedTable, TableOrder},
 };
 
-use crate::page::frame::{Frame, NavigationItem};
+use crate::{
+    account::Account,
+    page::frame::{Frame, NavigationItem},
+};
 
 /// Number of rows on the page of the run itself.
 const PREVIEW_ROWS: usize = 12;
@@ -21,7 +24,7 @@ pub fn piece_table(
     table: &SortedTable,
     order: &TableOrder,
     (name, base, back): (&str, &str, &str),
-    signed_in: Option<&str>,
+    signed_in: Option<&Account>,
 ) -> Html {
     let content = html! {
         h1 { "Pieces of " a href=(back) { (name) } }

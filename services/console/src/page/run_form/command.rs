@@ -10,16 +10,19 @@ use super::{
     render_alert, render_buttons, render_field_problems, render_settings, render_text,
     render_workers,
 };
-use crate::page::{
-    frame::{Frame, NavigationItem},
-    message::render_code,
+use crate::{
+    account::Account,
+    page::{
+        frame::{Frame, NavigationItem},
+        message::render_code,
+    },
 };
 
 /// Path of the form.
 pub const COMMAND_PATH: &str = "/upload/command";
 
 /// Renders the page with the form.
-pub fn render_command_form(form: &RunForm, signed_in: Option<&str>) -> Html {
+pub fn render_command_form(form: &RunForm, signed_in: Option<&Account>) -> Html {
     let is_again = !form.text("task").is_empty();
     let title = if is_again {
         format!("Run {} again", form.text("name"))
@@ -43,7 +46,7 @@ pub fn render_command_form(form: &RunForm, signed_in: Option<&str>) -> Html {
         }
         @if !form.problems.is_empty() { (render_alert(form)) }
         form.stack method="post" action=(COMMAND_PATH) enctype="multipart/form-data" {
-            @for name in ["key", "task", "upload"] {
+            @for name in ["key", "task", "revision", "upload"] {
                 @if !form.text(name).is_empty() { input type="hidden" name=(name) value=(form.text(name)); }
             }
             @for input in &COMMAND_INPUTS { (render_text(form, input)) }

@@ -31,6 +31,8 @@ pub fn render_ballots(flow: &Flow, period: Period) -> Html {
                 p.hint {
                     "Since the start: " span #accepted { (render_count(ballots.accepted)) } " accepted, "
                     span #counted { (render_count(ballots.counted)) } " counted"
+                    @if let Some(duplicates @ 1..) = ballots.duplicates { ", " (format_count(duplicates, "duplicate")) }
+                    @if let Some(refused @ 1..) = ballots.refused { ", " (render_count(Some(refused))) " over a limit or not valid" }
                 }
             }
         }

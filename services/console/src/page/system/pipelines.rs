@@ -92,7 +92,7 @@ fn render_stage(flow: &Flow, stage: &Stage) -> Html {
             h3 { (service.name) }
             p.job { (stage.job) }
             (render_service_figures(service))
-            ul.uses { @for store in stores { li class=(find_store_tone(store)) { (store.title) } } }
+            ul.uses { @for store in stores { li class=(find_store_tone(flow, store)) { (store.title) } } }
         }
     }
 }
@@ -116,11 +116,17 @@ fn render_queue(flow: &Flow, consumer: &ServiceFlow) -> Html {
     }
 }
 
-fn find_store_tone(store: &StoreFlow) -> &'static str {
-    if store.is_failing() {
-        "bad"
-    } else {
-        store.answers.map_or("soft", |_| "good")
+/// Returns red only for a store that has stopped, so that it stands out from those that are slow or partly reachable.
+fn find_store_tone(flow: &Flow, store: &StoreFlow) -> &'static str {
+    match flow
+        .findings
+        .iter()
+        .find(|finding| finding.part == store.name)
+    {
+        Some(finding) if finding.critical => "bad",
+        Some(_) => "busy",
+        None if store.answers.is_some() => "good",
+        None => "soft",
     }
 }
 
@@ -131,9 +137,9 @@ pub fn render_stores(flow: &Flow) -> Html {
             h2 #flow-stores { "Stores" }
             div.nodes {
                 @for store in &flow.stores {
-                    div #{ "store-" (store.name) } class={ "node " (if store.is_failing() { "stopped" } else { "" }) } {
+                    div #{ "store-" (store.name) } class={ "node " (find_tone(flow, &store.name).unwrap_or_default()) } {
                         h3 { (store.title) }
-                        p class={ "job " (find_store_tone(store)) } { (describe_store(store, flow)) }
+                        p class={ "job " (find_store_tone(flow, store)) } { (describe_store(store, flow)) }
                         dl {
                             dt { "calls" } dd { (render_rate(store.calls_per_second)) }
                             dt { "p99" } dd { (render_p99(store.p99_seconds, store.calls_per_second)) }

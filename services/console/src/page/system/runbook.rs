@@ -5,6 +5,7 @@ use maud::{Html, html};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use crate::{
+    account::Account,
     assets::SYSTEM_STYLES,
     page::frame::{Frame, NavigationItem},
 };
@@ -67,7 +68,7 @@ pub fn find_runbook_path(file: &str) -> Option<String> {
 }
 
 /// Renders a page by its name.
-pub fn render_runbook(name: &str, signed_in: Option<&str>) -> Option<Html> {
+pub fn render_runbook(name: &str, signed_in: Option<&Account>) -> Option<Html> {
     let (_, text) = RUNBOOKS.iter().find(|(known, _)| *known == name)?;
     let content = html! {
         p { a href="/system" { "← System" } }

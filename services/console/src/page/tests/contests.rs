@@ -98,7 +98,10 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
     };
     let audit = Audit::from_summaries(EVIL, &[], Totals::default(), circumstances);
     [
-        ("contests", page::contests(&list, Some("")).into_string()),
+        (
+            "contests",
+            page::contests(&list, Some(&crate::Account::default())).into_string(),
+        ),
         (
             "contest",
             contest_page(&form.definition, &standings, ContestLayout::Page),
@@ -111,17 +114,30 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
                 &form.definition.tallies[0],
                 &[EVIL.into()],
                 None,
-                Some(""),
+                Some(&crate::Account::default()),
             )
             .into_string(),
         ),
-        ("ballots", ballots(&log, Some("")).into_string()),
-        ("vote", vote(&form, Some("")).into_string()),
-        ("sent", page::sent(&sent, Some("")).into_string()),
+        (
+            "ballots",
+            ballots(&log, Some(&crate::Account::default())).into_string(),
+        ),
+        (
+            "vote",
+            vote(&form, Some(&crate::Account::default())).into_string(),
+        ),
+        (
+            "sent",
+            page::sent(&sent, Some(&crate::Account::default())).into_string(),
+        ),
         (
             "unsent",
-            page::unsent(&[(EVIL.to_owned(), EVIL.to_owned())].into(), EVIL, Some(""))
-                .into_string(),
+            page::unsent(
+                &[(EVIL.to_owned(), EVIL.to_owned())].into(),
+                EVIL,
+                Some(&crate::Account::default()),
+            )
+            .into_string(),
         ),
         (
             "audit",
@@ -131,7 +147,7 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
                 Some(&contest),
                 0,
                 Timestamp::UNIX_EPOCH,
-                Some(""),
+                Some(&crate::Account::default()),
             )
             .into_string(),
         ),
@@ -162,7 +178,7 @@ fn contest_page(definition: &Definition, standings: &Standings, layout: ContestL
         layout,
         period: None,
     };
-    page::contest(&page, EVIL, Some("")).into_string()
+    page::contest(&page, EVIL, Some(&crate::Account::default())).into_string()
 }
 
 #[test]

@@ -105,7 +105,10 @@ fn healthy() -> Overview {
 
 /// The overview, made of hostile text.
 pub fn overview_page() -> (&'static str, String) {
-    ("overview", overview(&example(), Some("")).into_string())
+    (
+        "overview",
+        overview(&example(), Some(&crate::Account::default())).into_string(),
+    )
 }
 
 #[test]

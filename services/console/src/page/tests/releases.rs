@@ -64,9 +64,12 @@ pub fn version_pages() -> [(&'static str, String); 2] {
     [
         (
             "releases",
-            releases(&board(1), false, Some("")).into_string(),
+            releases(&board(1), false, Some(&crate::Account::default())).into_string(),
         ),
-        ("service", service(&details, Some("")).into_string()),
+        (
+            "service",
+            service(&details, Some(&crate::Account::default())).into_string(),
+        ),
     ]
 }
 

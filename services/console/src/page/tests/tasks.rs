@@ -14,6 +14,8 @@ use crate::page::{
 
 fn pod(name: &str, owner: &str, reason: &str) -> PodStatus {
     PodStatus {
+        created: None,
+        restarts: 0,
         name: name.into(),
         owner: owner.into(),
         ready: reason.is_empty(),
@@ -115,7 +117,14 @@ pub fn task_pages() -> [(&'static str, String); 6] {
     [
         (
             "pods",
-            task(&shown, &of, &ObjectChoice::default(), now, Some("")).into_string(),
+            task(
+                &shown,
+                &of,
+                &ObjectChoice::default(),
+                now,
+                Some(&crate::Account::default()),
+            )
+            .into_string(),
         ),
         (
             "no result",
@@ -124,22 +133,40 @@ pub fn task_pages() -> [(&'static str, String); 6] {
                 &without_result,
                 &ObjectChoice::default(),
                 now,
-                Some(""),
+                Some(&crate::Account::default()),
             )
             .into_string(),
         ),
-        ("run", render_run_form(&run_form(), Some("")).into_string()),
+        (
+            "run",
+            render_run_form(&run_form(), Some(&crate::Account::default())).into_string(),
+        ),
         (
             "logs",
-            logs(&shown, &part(Ok(vec![EVIL.into()])), Some("")).into_string(),
+            logs(
+                &shown,
+                &part(Ok(vec![EVIL.into()])),
+                Some(&crate::Account::default()),
+            )
+            .into_string(),
         ),
         (
             "no logs",
-            logs(&shown, &part(Err(EVIL.into())), Some("")).into_string(),
+            logs(
+                &shown,
+                &part(Err(EVIL.into())),
+                Some(&crate::Account::default()),
+            )
+            .into_string(),
         ),
         (
             "diff",
-            revision_diff(&shown, &pair(Rendered::default(), rendered()), Some("")).into_string(),
+            revision_diff(
+                &shown,
+                &pair(Rendered::default(), rendered()),
+                Some(&crate::Account::default()),
+            )
+            .into_string(),
         ),
     ]
 }

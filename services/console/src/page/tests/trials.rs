@@ -24,7 +24,14 @@ fn every_form_for_manifests_offers_a_take_over() {
     for page in [
         upload(&form, None),
         upload(&replacement, None),
-        confirm_revert(&status(""), 1, None),
+        confirm_revert(
+            &status(""),
+            &RevertPage {
+                to: 1,
+                ..RevertPage::default()
+            },
+            None,
+        ),
     ] {
         assert!(
             page.into_string()

@@ -13,6 +13,7 @@ use super::{
     },
     describe_period, page_title,
 };
+use crate::account::Account;
 
 /// Seconds after which the page reloads without script, while the ballot waits.
 const REFRESH: u32 = 2;
@@ -53,7 +54,7 @@ pub struct SentBallot {
 }
 
 /// Renders the page after a ballot was accepted.
-pub fn sent(ballot: &SentBallot, signed_in: Option<&str>) -> Html {
+pub fn sent(ballot: &SentBallot, signed_in: Option<&Account>) -> Html {
     let name = &ballot.definition.name;
     let title = page_title(&ballot.definition);
     let waits = ballot.state == BallotState::Waiting;

@@ -8,9 +8,10 @@ use super::{
     super::frame::{Frame, NavigationItem},
     render_message,
 };
+use crate::account::Account;
 
 /// Renders a form with the typed ballot. The definition of the contest is unknown, so every field is a line of text.
-pub fn unsent(typed: &BTreeMap<String, String>, reason: &str, signed_in: Option<&str>) -> Html {
+pub fn unsent(typed: &BTreeMap<String, String>, reason: &str, signed_in: Option<&Account>) -> Html {
     let content = html! {
         h1 { "Your ballot" }
         p.bad role="alert" { (render_message(reason)) }

@@ -13,6 +13,7 @@ use axum::{
 use contests::{
     Ballot, BallotFault, api::RATE_LIMITED, definition::VoterProof, gate::ContestState,
 };
+use cookie::{Cookie, SameSite};
 use http::{HeaderMap, StatusCode, header};
 
 use crate::{
@@ -24,8 +25,8 @@ use crate::{
 
 /// Cookie with the identity of a device, or with the code of somebody who rates several choices.
 const PROOF_COOKIE: &str = "marea_voter";
-/// Lifetime of the cookies in seconds: the 400 days that browsers allow.
-const COOKIE_SECONDS: u32 = 400 * 86_400;
+/// Longest lifetime of a cookie that browsers allow.
+const COOKIE_LIFETIME: cookie::time::Duration = cookie::time::Duration::days(400);
 
 /// A phone's request to an open contest.
 pub(super) struct Visit<'a> {
@@ -178,7 +179,12 @@ pub(super) fn explain_faults(faults: &[BallotFault]) -> (Option<Notice>, StatusC
 
 /// Not `Secure`, because halls have no TLS, and not `Strict`, because people arrive by a link.
 pub(super) fn format_cookie(name: &str, value: &str, path: &str) -> String {
-    format!("{name}={value}; Path={path}; Max-Age={COOKIE_SECONDS}; HttpOnly; SameSite=Lax")
+    Cookie::build((name, value))
+        .path(path)
+        .max_age(COOKIE_LIFETIME)
+        .http_only(true)
+        .same_site(SameSite::Lax)
+        .to_string()
 }
 
 /// Adds results of [`format_cookie`] to a response.

@@ -1,6 +1,5 @@
 //! Tests the page over HTTP and in a real browser, in front of a mock of Marea's API that records requests.
 
-mod accessibility;
 mod alone;
 mod api;
 mod browser;
@@ -9,6 +8,9 @@ mod contests;
 mod driver;
 mod errors;
 mod events;
+mod every_page;
+mod forms;
+mod installation;
 mod keycloak;
 mod login;
 mod overview;

@@ -26,9 +26,9 @@ fn every_form_for_manifests_offers_a_take_over() {
         upload(&replacement, None),
         confirm_revert(
             &status(""),
-            &RevertPage {
+            &crate::page::RevertPage {
                 to: 1,
-                ..RevertPage::default()
+                ..crate::page::RevertPage::default()
             },
             None,
         ),

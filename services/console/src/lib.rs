@@ -27,6 +27,7 @@ mod account;
 mod assets;
 mod compression;
 mod error;
+mod error_pages;
 mod frame_policy;
 mod handlers;
 mod headers;
@@ -241,7 +242,7 @@ pub fn routes_in_process(
             task_model::limits::MAX_BODY_BYTES + (64 << 10),
         ))
         .layer(from_fn(session::reject_foreign_forms))
-        .layer(from_fn(error::show_errors))
+        .layer(from_fn(error_pages::show_errors))
         .layer(from_fn(headers::add_security_headers))
         .merge(assets::asset_routes())
         .layer(compression::compress_texts())

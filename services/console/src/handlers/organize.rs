@@ -1,6 +1,7 @@
 //! The organizer's pages: create a contest, open and close it, print its codes and download its results.
 
 mod codes;
+mod copy;
 mod create;
 mod downloads;
 mod edit;
@@ -8,6 +9,7 @@ mod evening;
 mod file;
 mod manage;
 mod short_name;
+mod stored;
 mod strike;
 mod texts;
 
@@ -55,7 +57,7 @@ pub fn routes() -> Router<ConsoleService> {
         )
         .route(
             "/organize/contests/{contest}/copy",
-            post(evening::copy_contest),
+            post(copy::copy_contest),
         )
         .route(
             "/organize/contests/{contest}/reveal",

@@ -3,6 +3,7 @@
 use contests::{
     Definition, Standings,
     definition::Tally,
+    gate::ContestState,
     standings::{Ranking, StandingsHistory},
 };
 
@@ -123,5 +124,22 @@ impl ContestPage {
             .list_charted_tallies()
             .into_iter()
             .filter_map(|rules| self.find_tally(rules))
+    }
+}
+
+/// Says when hidden standings appear.
+pub(super) fn describe_hiding(page: &ContestPage) -> &'static str {
+    let revealed_from = page.standings.reveal.and_then(|reveal| reveal.shown_from);
+    if !page
+        .definition
+        .hides_standings(page.standings.state, revealed_from)
+    {
+        "The standings are hidden as long as those of a contest that they combine."
+    } else if page.definition.has_reveal() {
+        "The standings appear when they are revealed."
+    } else if page.definition.hides_standings(ContestState::Closed, None) {
+        "The standings are not public."
+    } else {
+        "The standings appear when the contest closes."
     }
 }

@@ -12,7 +12,9 @@ use maud::{Html, html};
 pub(super) use tallies::{render_ranking, render_tally};
 
 use super::{
-    chart::render_periods, contest_content::ContestPage, embedded::describe_hiding, format_count,
+    chart::render_periods,
+    contest_content::{ContestPage, describe_hiding},
+    format_count,
     standings::TitledTally,
 };
 use crate::page::Period;

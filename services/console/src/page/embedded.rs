@@ -1,11 +1,11 @@
 //! Standings without navigation, for frames of other sites.
 
-use contests::{ContestKind, chart::ChartKind, gate::ContestState};
+use contests::{ContestKind, chart::ChartKind};
 use document::amounts::choose_form;
 use maud::{DOCTYPE, Html, html};
 
 use super::{
-    contest_content::ContestPage,
+    contest_content::{ContestPage, describe_hiding},
     dashboard::{format_rate, render_course, render_tally},
     format_number,
     frame::Frame,
@@ -28,22 +28,6 @@ pub(super) fn render_bare_page(contest: &str, frame: &Frame<'_>, live: &Html) ->
                 }
             }
         }
-    }
-}
-
-pub(super) fn describe_hiding(page: &ContestPage) -> &'static str {
-    let revealed_from = page.standings.reveal.and_then(|reveal| reveal.shown_from);
-    if !page
-        .definition
-        .hides_standings(page.standings.state, revealed_from)
-    {
-        "The standings are hidden as long as those of a contest that they combine."
-    } else if page.definition.has_reveal() {
-        "The standings appear when they are revealed."
-    } else if page.definition.hides_standings(ContestState::Closed, None) {
-        "The standings are not public."
-    } else {
-        "The standings appear when the contest closes."
     }
 }
 

@@ -23,6 +23,7 @@ use super::{
     parse_number,
     short_name::{derive_name, list_variants},
     split_lines,
+    stored::NAME_TAKEN,
 };
 use crate::{
     account::Permission,
@@ -30,9 +31,6 @@ use crate::{
     page::organize::{self, NewContestForm},
     session::PageReader,
 };
-
-/// Code of the API's error for a name that another contest has.
-pub(super) const NAME_TAKEN: &str = "name-taken";
 
 pub async fn show_form(reader: PageReader) -> Result<Html, PageError> {
     reader.require(Permission::Contests)?;

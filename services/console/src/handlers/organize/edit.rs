@@ -10,7 +10,7 @@ use contests::Definition;
 use maud::Html;
 use task_model::Problem;
 
-use super::{evening::is_stored, explain_failure, split_lines};
+use super::{explain_failure, split_lines, stored::is_stored};
 use crate::{
     account::Permission,
     error::PageError,

@@ -10,7 +10,10 @@ use contests::Definition;
 use maud::Html;
 use task_model::Problem;
 
-use super::{create::NAME_TAKEN, evening::is_stored, explain_failure};
+use super::{
+    explain_failure,
+    stored::{NAME_TAKEN, is_stored},
+};
 use crate::{
     account::Permission,
     error::PageError,

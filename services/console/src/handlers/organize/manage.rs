@@ -15,7 +15,7 @@ use maud::Html;
 use serde::Deserialize;
 use task_model::Problem;
 
-use super::{evening::suggest_copy_name, parse_number};
+use super::{copy::suggest_copy_name, parse_number};
 use crate::{
     error::PageError,
     handlers::PAUSE_HEADER,

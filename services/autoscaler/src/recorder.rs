@@ -141,8 +141,8 @@ impl Recorder {
             .for_each(|block| edit(&mut block.recording));
         edit(&mut self.current.lock().recording);
 
-        for block in self.records.list_recordings().await? {
-            let Some(body) = self.records.read_recording(block).await? else {
+        for block in self.records.scaling().list_recordings().await? {
+            let Some(body) = self.records.scaling().read_recording(block).await? else {
                 continue;
             };
             let Ok(stored) = Recording::decode(&body) else {
@@ -219,11 +219,12 @@ impl Recorder {
     ) -> Result<RecordingBlock, blobs::Error> {
         let stored = self
             .records
+            .scaling()
             .put_recording(start, recording.encode().into())
             .await?;
         self.recent.lock().mark_included(stored);
         if let Some(previous) = previous.filter(|previous| *previous != stored) {
-            self.records.delete_recording(previous).await?;
+            self.records.scaling().delete_recording(previous).await?;
         }
         Ok(stored)
     }
@@ -237,7 +238,7 @@ impl Recorder {
         since: Timestamp,
         is_wanted: impl Fn(&Query) -> bool,
     ) -> Result<Recording, RecordingError> {
-        let blocks = retention::newest_versions(&self.records.list_recordings().await?);
+        let blocks = retention::newest_versions(&self.records.scaling().list_recordings().await?);
         let (start, own) = {
             let block = self.current.lock();
             (block.start, block.recording.copy_matching(&is_wanted))
@@ -259,7 +260,7 @@ impl Recorder {
     ) -> Result<Recording, RecordingError> {
         let reads = blocks
             .into_iter()
-            .map(|block| self.records.read_recording(block));
+            .map(|block| self.records.scaling().read_recording(block));
         let mut reads = stream::iter(reads).buffered(CONCURRENT_READS);
         let mut all = Recording::default();
         while let Some(read) = reads.next().await {
@@ -305,7 +306,8 @@ impl Recorder {
 
     /// Adds the decisions that earlier leaders have stored since the last call.
     async fn read_earlier_leaders(&self) -> Result<(), RecordingError> {
-        let mut blocks = retention::newest_versions(&self.records.list_recordings().await?);
+        let mut blocks =
+            retention::newest_versions(&self.records.scaling().list_recordings().await?);
         let since = {
             let recent = self.recent.lock();
             let since = recent

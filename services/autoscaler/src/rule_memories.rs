@@ -242,7 +242,8 @@ impl RuleMemories {
         };
         if !self
             .records
-            .create_scaling_state(position, &content)
+            .scaling()
+            .create_state(position, &content)
             .await?
         {
             return self.continue_after_conflict(&content.leader).await;
@@ -254,7 +255,7 @@ impl RuleMemories {
 
     /// Continues the chain if this leader stored its last state: an earlier attempt may have had no response.
     async fn continue_after_conflict(&self, leader: &str) -> Result<bool, blobs::Error> {
-        match self.records.read_scaling_state::<StoredState>().await? {
+        match self.records.scaling().read_state::<StoredState>().await? {
             Some((position, last)) if last.leader == leader => {
                 self.state.lock().position = position;
                 self.save_request.notify_one();
@@ -271,14 +272,15 @@ async fn try_take_over(
     leader: &str,
 ) -> Result<Option<CurrentState>, blobs::Error> {
     let (last, content) = records
-        .read_scaling_state::<StoredState>()
+        .scaling()
+        .read_state::<StoredState>()
         .await?
         .unwrap_or_default();
     let content = StoredState {
         leader: leader.to_owned(),
         ..content
     };
-    let is_created = records.create_scaling_state(last + 1, &content).await?;
+    let is_created = records.scaling().create_state(last + 1, &content).await?;
     Ok(is_created.then_some(CurrentState {
         content,
         position: last + 1,

@@ -91,7 +91,7 @@ impl RuleReader {
         path: Option<PathBuf>,
         built_in: Arc<str>,
     ) -> Self {
-        let stored = context.records.read_valid_scaling_rules().await.unwrap_or_else(|error| {
+        let stored = context.records.scaling().read_valid_rules().await.unwrap_or_else(|error| {
             tracing::warn!(%error, "could not read the last valid rules; files with problems have none");
             BTreeMap::new()
         });
@@ -259,7 +259,7 @@ impl RuleReader {
         if valid == self.stored {
             return;
         }
-        match self.context.records.put_valid_scaling_rules(&valid).await {
+        match self.context.records.scaling().put_valid_rules(&valid).await {
             Ok(()) => self.stored = valid,
             Err(error) => {
                 tracing::warn!(%error, "could not store the valid rules for the next leader")

@@ -62,7 +62,10 @@ pub async fn seal_plain_records(settings: &Settings, database: &Database) -> Com
         return Ok(());
     }
     let records = parts::open_records(&settings.platform, database).await?;
-    if !records.needs_sealing().await.map_err(Failure::failed)? {
+    if !task_records::needs_sealing(&records)
+        .await
+        .map_err(Failure::failed)?
+    {
         return Ok(());
     }
 
@@ -70,11 +73,18 @@ pub async fn seal_plain_records(settings: &Settings, database: &Database) -> Com
         .write(embedded::note_erasure)
         .await
         .map_err(Failure::failed)?;
-    records.rewrap_task_keys().await.map_err(Failure::failed)?;
-    let sealed = records
-        .seal_plain_records(manifests::redact_source, manifests::redact_rendered)
+    records
+        .encryption()
+        .rewrap_task_keys()
         .await
         .map_err(Failure::failed)?;
+    let sealed = task_records::seal_plain_records(
+        &records,
+        manifests::redact_source,
+        manifests::redact_rendered,
+    )
+    .await
+    .map_err(Failure::failed)?;
     if sealed > 0 {
         report!(
             "encrypted the stored Secrets; backups now need the key, by default {KEY_FILE} in the data folder"
@@ -87,5 +97,7 @@ pub async fn seal_plain_records(settings: &Settings, database: &Database) -> Com
             "warning: the files of the database may have Secrets in plain text until the next clean stop"
         );
     }
-    records.mark_all_sealed().await.map_err(Failure::failed)
+    task_records::mark_all_sealed(&records)
+        .await
+        .map_err(Failure::failed)
 }

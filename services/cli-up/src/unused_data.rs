@@ -36,7 +36,7 @@ fn describe_unused(what: &str, setting: &str) -> Failure {
 async fn has_tasks_or_tokens(data: &Database) -> Result<bool, blobs::Error> {
     let records = Records::new(Arc::new(EmbeddedBlobs::open(data.clone()).await?));
     Ok(!records.list_tenants_with_task_records().await?.is_empty()
-        || !records.list_tokens().await?.is_empty())
+        || !records.access().list_tokens().await?.is_empty())
 }
 
 async fn has_ballots(data: &Database) -> Result<bool, ballots::Error> {

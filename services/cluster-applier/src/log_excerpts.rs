@@ -17,7 +17,8 @@ pub(crate) async fn save_log_excerpts(
     }
 
     if let Err(error) = records
-        .add_log_excerpts(&command.key(), command.revision, excerpts)
+        .log_excerpts()
+        .add(&command.key(), command.revision, excerpts)
         .await
     {
         tracing::warn!(task.id = %command.task, %error, "could not save the last lines of crashed containers");

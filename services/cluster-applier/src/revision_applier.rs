@@ -134,6 +134,7 @@ impl RevisionApplier<'_> {
         let stored = self
             .context
             .records
+            .secrets()
             .read_secrets(self.key)
             .await
             .map_err(records_unavailable)?;

@@ -32,7 +32,8 @@ pub(crate) async fn check_storage_tenant(
     servers: &TaskServers,
     tenant: &TenantName,
 ) -> Result<Option<Problem>, blobs::Error> {
-    if !servers.has_storage_for_one_tenant() || context.records.claim_shared_storage(tenant).await?
+    if !servers.has_storage_for_one_tenant()
+        || context.records.shared_storage().claim(tenant).await?
     {
         return Ok(None);
     }

@@ -250,7 +250,7 @@ impl<'a> UsageWriter<'a> {
         }
 
         if look_ups.tenants.is_empty() {
-            look_ups.tenants = self.context.records.list_tenants().await?;
+            look_ups.tenants = self.context.records.access().list_tenants().await?;
         }
         let tenant = look_ups
             .tenants

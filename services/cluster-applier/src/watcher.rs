@@ -105,7 +105,7 @@ impl Watcher {
         Periodic::every("extra_kinds", KINDS_PAUSE)
             .run(shutdown, || async {
                 if let Some(read) = changes
-                    .read_if_changed(context.records.list_tenants())
+                    .read_if_changed(context.records.access().list_tenants())
                     .await?
                 {
                     tenants.send_replace(read);

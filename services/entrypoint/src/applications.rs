@@ -53,6 +53,7 @@ pub async fn list_applications(
         service
             .context
             .records
+            .applications()
             .list_applications(&caller.tenant.name)
             .await?,
     ))
@@ -97,6 +98,7 @@ pub async fn report_applications(
     service
         .context
         .records
+        .applications()
         .put_applications(&caller.tenant.name, &report)
         .await?;
     Ok(StatusCode::NO_CONTENT)
@@ -135,7 +137,10 @@ pub async fn approve_commit(
     }
 
     let records = &service.context.records;
-    let listed = records.list_applications(&caller.tenant.name).await?;
+    let listed = records
+        .applications()
+        .list_applications(&caller.tenant.name)
+        .await?;
     let Some(mut status) = listed
         .into_iter()
         .find(|status| status.report.has_name(&name))
@@ -187,6 +192,7 @@ pub async fn approve_commit(
         actor: caller.actor.clone(),
     };
     records
+        .applications()
         .put_commit_approval(&caller.tenant.name, &name, &approval)
         .await?;
     caller
@@ -217,6 +223,7 @@ pub async fn remove_approval(
     service
         .context
         .records
+        .applications()
         .delete_commit_approval(&caller.tenant.name, &name, &commit)
         .await?;
     Ok(StatusCode::NO_CONTENT)

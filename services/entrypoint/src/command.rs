@@ -175,7 +175,11 @@ impl EntrypointService {
             return None;
         }
 
-        let copy = self.context.records.seal_copy(&command.key(), command);
+        let copy = self
+            .context
+            .records
+            .encryption()
+            .seal_copy(&command.key(), command);
         (copy.len() <= MAX_COPY_BYTES).then_some(copy)
     }
 

@@ -35,6 +35,7 @@ impl EntrypointService {
         Ok(self
             .context
             .records
+            .expiries()
             .add_expiry(&Expiry {
                 time,
                 task: command.key(),
@@ -55,7 +56,12 @@ impl EntrypointService {
     /// Deletes the tasks that have expired, and waits for those that expire before the next search.
     async fn expire_tasks(&self) -> Result<(), HttpError> {
         loop {
-            let (due, next) = self.context.records.list_expiries(Timestamp::now()).await?;
+            let (due, next) = self
+                .context
+                .records
+                .expiries()
+                .list_expiries(Timestamp::now())
+                .await?;
             let mut outage = Ok(());
             for expiry in due {
                 if let Err(error) = Box::pin(self.handle_expiry(&expiry)).await {
@@ -102,7 +108,7 @@ impl EntrypointService {
             _ => {}
         }
 
-        Ok(records.delete_expiry(expiry).await?)
+        Ok(records.expiries().delete_expiry(expiry).await?)
     }
 
     /// Deletes a task in the name of `actor`. Returns false if another command has arrived after `last`. Publishes a

@@ -44,7 +44,7 @@ pub async fn read_follow(
 ) -> Result<Json<FollowStatus>, HttpError> {
     caller.require_scope(Scope::Read)?;
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
-    let status = service.context.records.read_follow(&key).await?;
+    let status = service.context.records.follows().read_follow(&key).await?;
     status
         .map(Json)
         .ok_or_else(|| HttpError::not_found("the task follows no repository"))
@@ -66,6 +66,7 @@ pub async fn list_follows(
     let follows = service
         .context
         .records
+        .follows()
         .list_follows(&caller.tenant.name)
         .await?;
 
@@ -118,8 +119,8 @@ pub async fn report_follow(
     }
 
     let (earlier, has_receivers) = tokio::try_join!(
-        context.records.read_follow(&key),
-        context.records.has_receivers(Some(&key.tenant))
+        context.records.follows().read_follow(&key),
+        context.records.receivers().has_receivers(Some(&key.tenant))
     )?;
     let mut status = FollowStatus::after_report(earlier.as_ref(), report, Timestamp::now());
     let commit = status.report.blame_commit();
@@ -138,7 +139,7 @@ pub async fn report_follow(
         status.refused_commit = commit.to_owned();
     }
 
-    context.records.put_follow(&key, &status).await?;
+    context.records.follows().put_follow(&key, &status).await?;
 
     if has_receivers {
         let is_stalled = |one: &FollowStatus| one.describe_stall(status.checked).is_some();

@@ -115,7 +115,10 @@ pub async fn list_history(
         };
         for actor in acts.iter().map(|act| &act.actor).chain([&actor]) {
             if !token_names.contains_key(actor) {
-                token_names.insert(actor.clone(), context.records.read_token_note(actor).await?);
+                token_names.insert(
+                    actor.clone(),
+                    context.records.access().read_token_note(actor).await?,
+                );
             }
         }
         for act in &mut acts {

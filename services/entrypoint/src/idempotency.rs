@@ -53,7 +53,8 @@ impl EntrypointService {
         match self
             .context
             .records
-            .claim_idempotency_key(tenant, &hash_key(key), digest, task, revision)
+            .idempotency()
+            .claim_key(tenant, &hash_key(key), digest, task, revision)
             .await?
         {
             IdempotencyClaim::New => Ok(IdempotencyBinding {

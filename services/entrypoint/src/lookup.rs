@@ -200,7 +200,7 @@ impl EntrypointService {
             &subject,
             &format!("for the chart of task {}", chart.name),
         );
-        self.context.records.add_audit_entry(&entry).await?;
+        self.context.records.audit_log().add_entry(&entry).await?;
         self.audited_reads.0.lock().insert(read, Instant::now());
         Ok(())
     }

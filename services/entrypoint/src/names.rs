@@ -44,7 +44,7 @@ impl EntrypointService {
         check_not_reserved(&name)?;
 
         let records = &self.context.records;
-        let NameClaim::Taken(holder) = records.claim_name(tenant, &name, id).await? else {
+        let NameClaim::Taken(holder) = records.names().claim_name(tenant, &name, id).await? else {
             return Ok(name);
         };
 
@@ -55,11 +55,18 @@ impl EntrypointService {
         let claimed = match self.find_name_use(&key, &name).await? {
             NameUse::Task => return Err(name_taken(&name, holder)),
             NameUse::DeletedTask => {
-                records.take_over_name(tenant, &name, holder, id).await? == NameClaim::Claimed
+                records
+                    .names()
+                    .take_over_name(tenant, &name, holder, id)
+                    .await?
+                    == NameClaim::Claimed
             }
             NameUse::Claim => false,
             NameUse::AbandonedClaim(number) => {
-                records.take_over_claim(tenant, &name, number, id).await?
+                records
+                    .names()
+                    .take_over_claim(tenant, &name, number, id)
+                    .await?
             }
         };
         if claimed {
@@ -76,7 +83,13 @@ impl EntrypointService {
         name: &TaskName,
     ) -> Result<(), HttpError> {
         check_not_reserved(name)?;
-        let Some(holder) = self.context.records.find_name_holder(tenant, name).await? else {
+        let Some(holder) = self
+            .context
+            .records
+            .names()
+            .find_name_holder(tenant, name)
+            .await?
+        else {
             return Ok(());
         };
 
@@ -99,14 +112,14 @@ impl EntrypointService {
     /// Determines whether the holder of a name still uses it.
     ///
     /// Another task may take over an abandoned claim by creating the claim with the next number. This is safe even if
-    /// the client repeats the abandoned request at the same time: `Records::claim_name` renews such an old claim by
+    /// the client repeats the abandoned request at the same time: `NameClaims::claim_name` renews such an old claim by
     /// creating the claim with the next number, too. Only one of the two can create it, and the repeated request stores
     /// its command only if it succeeds.
     async fn find_name_use(&self, key: &TaskKey, name: &TaskName) -> Result<NameUse, HttpError> {
         let records = &self.context.records;
         // The claim is read before the records: the request that made an old claim has stored its command by now, or
         // never will.
-        let claimed = records.find_last_claim(&key.tenant, name).await?;
+        let claimed = records.names().find_last_claim(&key.tenant, name).await?;
         let history = History::read(records, key).await?;
 
         if history.last_revision().is_some() {

@@ -326,7 +326,13 @@ impl EntrypointService {
 
     /// Fails if the Secrets of a revision cannot be decrypted.
     pub async fn check_key(&self, key: &TaskKey, revision: Revision) -> Result<(), HttpError> {
-        if !self.context.records.lacks_key(key, revision).await? {
+        if !self
+            .context
+            .records
+            .encryption()
+            .lacks_key(key, revision)
+            .await?
+        {
             return Ok(());
         }
         let problem = task_history::missing_key_problem(revision);

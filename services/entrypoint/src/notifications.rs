@@ -66,7 +66,7 @@ pub async fn consume_steps(context: &Context, hosts: &[HostPattern], shutdown: C
 
 /// Declares the queue of notifications if it is needed. Returns false otherwise.
 async fn prepare_queue(context: &Context, hosts: &[HostPattern]) -> anyhow::Result<bool> {
-    let is_needed = !hosts.is_empty() || context.records.has_receivers(None).await?;
+    let is_needed = !hosts.is_empty() || context.records.receivers().has_receivers(None).await?;
     if is_needed {
         context.bus.declare_queues(&NOTIFICATIONS, 1).await?;
     }
@@ -119,7 +119,13 @@ impl Handler for Notifier {
 impl Notifier {
     /// Publishes one message for each receiver that wants the event.
     async fn distribute_event(&self, event: &Event) -> Result<(), HandlerError> {
-        for receiver in self.context.records.list_receivers(&event.tenant).await? {
+        for receiver in self
+            .context
+            .records
+            .receivers()
+            .list_receivers(&event.tenant)
+            .await?
+        {
             let is_wanted = receiver.events.is_empty()
                 || receiver
                     .events
@@ -147,7 +153,11 @@ impl Notifier {
         since: Timestamp,
     ) -> Result<(), HandlerError> {
         let records = &self.context.records;
-        let Some(receiver) = records.read_receiver(&event.tenant, &id).await? else {
+        let Some(receiver) = records
+            .receivers()
+            .read_receiver(&event.tenant, &id)
+            .await?
+        else {
             return Ok(());
         };
 
@@ -164,7 +174,10 @@ impl Notifier {
                 Some(failed) => (Some(failed), choose_delay(failures), failures + 1),
                 None if age < DELIVERY_TIME => (None, choose_busy_delay(age), failures),
                 None => (
-                    records.read_last_attempt(&event.tenant, &id).await?,
+                    records
+                        .receivers()
+                        .read_last_attempt(&event.tenant, &id)
+                        .await?,
                     choose_busy_delay(age),
                     failures,
                 ),

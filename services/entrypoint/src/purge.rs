@@ -47,7 +47,7 @@ pub async fn purge_task(
     let records = &service.context.records;
 
     // A repeated request finds only the marker.
-    if !records.is_purged(key.id).await? {
+    if !records.purges().is_purged(key.id).await? {
         let history = History::read(records, &key).await?;
         let last = history
             .last_command()
@@ -60,7 +60,8 @@ pub async fn purge_task(
             ));
         }
         records
-            .add_audit_entry(&caller.describe_change(
+            .audit_log()
+            .add_entry(&caller.describe_change(
                 "task.purged",
                 &key.id.to_string(),
                 last.name.as_str(),
@@ -102,7 +103,7 @@ async fn purge_one(context: &Context, key: &TaskKey) -> Result<bool, HttpError> 
     let records = &context.records;
     let history = History::read(records, key).await?;
 
-    if !records.is_purged(key.id).await? {
+    if !records.purges().is_purged(key.id).await? {
         if history.last_revision().is_some() && !history.is_deleted().await? {
             return Ok(false);
         }
@@ -110,14 +111,14 @@ async fn purge_one(context: &Context, key: &TaskKey) -> Result<bool, HttpError> 
         if let Some(kept) = find_kept_objects(&history).await?
             && !is_reserved_tenant(&key.tenant)
         {
-            records.put_kept_objects(&kept).await?;
+            records.deleted_tenants().put_kept_objects(&kept).await?;
         }
-        records.mark_purged(key.id).await?;
+        records.purges().mark_purged(key.id).await?;
     }
 
     let name = history.last_command().await?.map(|command| command.name);
     context.states.purge_task(key, name.as_ref()).await?;
-    records.erase_task(key, name.as_ref()).await?;
+    task_records::erase_task(records, key, name.as_ref()).await?;
     Ok(true)
 }
 

@@ -58,6 +58,7 @@ pub async fn list_queue(
             let stored = service
                 .context
                 .records
+                .access()
                 .list_tenants()
                 .await?
                 .into_iter()

@@ -318,6 +318,7 @@ impl EntrypointService {
             Some(read) => {
                 self.context
                     .records
+                    .deletions()
                     .list_deletions(read - DELETION_LAG)
                     .await?
             }

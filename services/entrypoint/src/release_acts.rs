@@ -56,6 +56,7 @@ pub async fn add_approver(records: &Records, command: &mut Command) -> Result<()
     }
 
     let approval = records
+        .applications()
         .read_commit_approval(&command.tenant, &command.name)
         .await?;
     if let Some(approval) = approval

@@ -98,11 +98,16 @@ pub async fn remove_old_data(
         // Budgets need the current month.
         context
             .records
+            .usage()
             .delete_usage_before(find_day(cutoff).min(find_day(now).first_of_month()))
             .await?;
     }
     if let Some(cutoff) = config.keep_audit_log.find_cutoff(now) {
-        context.records.delete_audit_entries_before(cutoff).await?;
+        context
+            .records
+            .audit_log()
+            .delete_entries_before(cutoff)
+            .await?;
     }
 
     result

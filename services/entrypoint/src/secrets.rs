@@ -15,7 +15,7 @@ impl EntrypointService {
         &self,
         files: Vec<SourceFile>,
     ) -> Result<Vec<SourceFile>, HttpError> {
-        if self.context.records.encrypts_secrets() {
+        if self.context.records.encryption().encrypts_secrets() {
             return Ok(files);
         }
 
@@ -49,7 +49,7 @@ impl EntrypointService {
         task: Option<&TaskKey>,
     ) -> Result<Option<Problem>, HttpError> {
         if let (None, Some(key), false) = (sent, task, run.options.secret.is_empty()) {
-            let stored = self.context.records.read_secrets(key).await?;
+            let stored = self.context.records.secrets().read_secrets(key).await?;
             if stored.is_some_and(|stored| {
                 run.options
                     .secret
@@ -70,7 +70,7 @@ impl EntrypointService {
         values: &SecretValues,
     ) -> Result<(), HttpError> {
         if values.0.is_empty() {
-            return Ok(self.context.records.delete_secrets(key).await?);
+            return Ok(self.context.records.secrets().delete_secrets(key).await?);
         }
 
         let json = serde_json::to_vec(values).expect("the names are texts");

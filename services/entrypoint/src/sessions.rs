@@ -185,6 +185,7 @@ async fn read_session(
     let token_name = service
         .context
         .records
+        .access()
         .read_token_note(&caller.actor)
         .await?;
 
@@ -220,7 +221,12 @@ async fn end_session(
     let token = service.context.access.verify_token(header).await?;
 
     if token.person.is_some() {
-        service.context.records.revoke_token(&token.id).await?;
+        service
+            .context
+            .records
+            .access()
+            .revoke_token(&token.id)
+            .await?;
         service.context.access.refresh();
     }
     Ok(StatusCode::NO_CONTENT)
@@ -326,8 +332,8 @@ impl Sessions {
             has_device_client,
         };
 
-        self.context.records.put_login(&login).await?;
-        self.context.records.put_token(&token).await?;
+        self.context.records.access().put_login(&login).await?;
+        self.context.records.access().put_token(&token).await?;
         self.context.access.refresh();
         tracing::info!(token = token.id, %tenant, actor = person.name, "person logged in");
 

@@ -197,7 +197,8 @@ impl EntrypointService {
         let records = &self.context.records;
         if let Some(key) = key
             && records
-                .find_idempotent_task(&caller.tenant.name, &key)
+                .idempotency()
+                .find_task(&caller.tenant.name, &key)
                 .await?
                 .is_some()
         {

@@ -63,22 +63,27 @@ async fn protect_secrets(context: &Context) {
 }
 
 async fn seal_plain_records(records: &Records) -> Result<(), blobs::Error> {
-    if !records.needs_sealing().await? {
+    if !task_records::needs_sealing(records).await? {
         return Ok(());
     }
 
-    let sealing = records.seal_plain_records(manifests::redact_source, manifests::redact_rendered);
+    let sealing = task_records::seal_plain_records(
+        records,
+        manifests::redact_source,
+        manifests::redact_rendered,
+    );
     let sealed = Box::pin(sealing).await?;
-    records.mark_all_sealed().await?;
+    task_records::mark_all_sealed(records).await?;
     tracing::info!(count = sealed, "stored Secrets encrypted");
     Ok(())
 }
 
 /// Completes a rotation of the setting `secrets_key`, or reports its loss.
 async fn rewrap_task_keys(context: &Context) {
-    match context.records.rewrap_task_keys().await {
-        Ok(RewrapReport { unreadable: 0, .. }) if !context.records.encrypts_secrets() => {}
-        Ok(RewrapReport { unreadable, .. }) if !context.records.encrypts_secrets() => {
+    match context.records.encryption().rewrap_task_keys().await {
+        Ok(RewrapReport { unreadable: 0, .. })
+            if !context.records.encryption().encrypts_secrets() => {}
+        Ok(RewrapReport { unreadable, .. }) if !context.records.encryption().encrypts_secrets() => {
             tracing::warn!(
                 unreadable,
                 "the setting `secrets_key` is lost; stored Secrets cannot be read, and new ones are refused. Restore \
@@ -114,10 +119,9 @@ async fn sweep_records(context: &Context, config: &Config) -> anyhow::Result<()>
     protect_secrets(context).await;
 
     let now = Timestamp::now();
-    let report = context
-        .records
-        .sweep_with_limits(now, config.find_sweep_limits(now))
-        .await?;
+    let report =
+        task_records::sweep_with_limits(&context.records, now, config.find_sweep_limits(now))
+            .await?;
     for key in &report.tasks {
         if let Err(error) = context.states.remove_task(key).await {
             tracing::warn!(task.id = %key.id, error = %error, "state of a swept task not deleted; status still shows it");

@@ -193,7 +193,11 @@ impl EntrypointService {
             if !names.contains_key(person) {
                 names.insert(
                     person.clone(),
-                    self.context.records.read_token_note(person).await?,
+                    self.context
+                        .records
+                        .access()
+                        .read_token_note(person)
+                        .await?,
                 );
             }
             row.token_name.clone_from(&names[person]);

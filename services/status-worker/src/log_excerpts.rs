@@ -20,7 +20,7 @@ impl StatusService {
             tenant: status.tenant.clone(),
             id: status.id,
         };
-        match tokio::time::timeout(TIMEOUT, self.context.records.read_log_excerpts(&key)).await {
+        match tokio::time::timeout(TIMEOUT, self.context.records.log_excerpts().read(&key)).await {
             Ok(Ok(stored)) => Arc::new(TaskStatus {
                 logs: stored.select(&status),
                 ..TaskStatus::clone(&status)

@@ -130,7 +130,7 @@ impl EndAnnouncer {
         }
 
         let records = &self.context.records;
-        let known = records.read_announced_end(log_name).await?;
+        let known = records.announcements().read_end(log_name).await?;
         if known.is_none_or(|known| is_further_end(known, end)) {
             // Receivers get only events since their creation, which keeps old contests away from new ones.
             let now = Timestamp::now();
@@ -152,7 +152,7 @@ impl EndAnnouncer {
         }
 
         if known != Some(end) {
-            records.put_announced_end(log_name, end).await?;
+            records.announcements().put_end(log_name, end).await?;
         }
         Ok(())
     }

@@ -234,7 +234,8 @@ impl ContestEraser {
         bus.delete_dead_letters(&|letter| is_about_deleted(letter, catalog))
             .await?;
         records
-            .edit_audit_log(&|entry| erase_detail(entry, catalog))
+            .audit_log()
+            .edit_entries(&|entry| erase_detail(entry, catalog))
             .await?;
 
         self.rounds.catalog.log.finish_erasures(catalog).await?;
@@ -258,7 +259,11 @@ impl ContestEraser {
             // After a crash, the log may have a round that the ledger lacks.
             for round in last.list_up_to() {
                 let name = round.name_log(stored_name);
-                self.context.records.delete_announced_end(&name).await?;
+                self.context
+                    .records
+                    .announcements()
+                    .delete_end(&name)
+                    .await?;
                 self.rounds.erase_round(&CounterSet::first(&name)).await?;
             }
 

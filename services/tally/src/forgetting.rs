@@ -210,7 +210,8 @@ impl VoterForgetter {
     ) -> Result<(), blobs::Error> {
         let records = &self.context.records;
         records
-            .edit_audit_log(&|entry| rename_struck_voter(entry, contest, pending))
+            .audit_log()
+            .edit_entries(&|entry| rename_struck_voter(entry, contest, pending))
             .await?;
 
         let entry = AuditEntry {
@@ -221,7 +222,7 @@ impl VoterForgetter {
             subject: contest.to_owned(),
             detail: format_phrase(logged, "entry of the log", "entries of the log"),
         };
-        records.add_audit_entry(&entry).await
+        records.audit_log().add_entry(&entry).await
     }
 }
 

@@ -73,7 +73,7 @@ pub async fn refresh_owners(
     owners: &RwLock<NamespaceOwners>,
     records: &Records,
 ) -> Result<bool, Error> {
-    let changes = records.list_tenant_changes().await?;
+    let changes = records.access().list_tenant_changes().await?;
     if owners.read().changes.as_ref() == Some(&changes) {
         return Ok(false);
     }
@@ -87,7 +87,7 @@ async fn list_owned_namespaces(
     records: &Records,
     changes: &[(TenantName, Timestamp)],
 ) -> Result<Vec<(String, TenantName)>, Error> {
-    let tenants = records.list_tenants().await?;
+    let tenants = records.access().list_tenants().await?;
     let mut known: HashMap<_, _> = tenants
         .into_iter()
         .map(|tenant| (tenant.name, tenant.namespaces))
@@ -98,7 +98,7 @@ async fn list_owned_namespaces(
         let namespaces = match known.remove(name) {
             Some(namespaces) => namespaces,
             // The tenant's record is invalid. Without its claims, its workloads would appear on another board.
-            None => records.list_claimed_namespaces(name).await?,
+            None => records.namespaces().list_claimed_namespaces(name).await?,
         };
         owned.extend(
             namespaces

@@ -27,7 +27,10 @@ impl SubmissionHandler {
         if submitted.revision != 1 || delivery.maybe_repeated || age > MAX_AGE {
             return None;
         }
-        self.context.records.open_copy(&submitted.key(), copy)
+        self.context
+            .records
+            .encryption()
+            .open_copy(&submitted.key(), copy)
     }
 
     /// Returns false if the revision still has to be processed.
@@ -59,7 +62,7 @@ impl SubmissionHandler {
         let (has_reported, has_rendered, is_purged) = tokio::join!(
             records.put_report(&key, 1, &report),
             records.put_rendered_with_secrets(&key, 1, &rendered, &hidden),
-            records.is_purged(key.id),
+            records.purges().is_purged(key.id),
         );
 
         if is_purged? {

@@ -274,7 +274,7 @@ impl SubmissionHandler {
             .map(|rendered| platform.check_needs(rendered))
             .unwrap_or_default();
         if let Some(rendered) = &rendered
-            && !self.context.records.encrypts_secrets()
+            && !self.context.records.encryption().encrypts_secrets()
             && manifests::redact_rendered(rendered.clone()) != *rendered
         {
             let message = format!(
@@ -329,7 +329,7 @@ impl SubmissionHandler {
                 "no_such_revision",
                 format!("revision {to} was never accepted; choose another one"),
             ))),
-            _ if records.lacks_key(key, to).await? => {
+            _ if records.encryption().lacks_key(key, to).await? => {
                 Ok(rejected_rendering(task_history::missing_key_problem(to)))
             }
             (Some(tenant), Some(earlier)) => {

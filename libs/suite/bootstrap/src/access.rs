@@ -214,7 +214,7 @@ impl Access {
         self.0
             .tenants
             .get(name, &self.0.read_history, || {
-                self.0.records.read_tenant(name)
+                self.0.records.access().read_tenant(name)
             })
             .await
     }
@@ -234,7 +234,7 @@ impl Access {
                 self.0
                     .tokens
                     .get(&id.to_owned(), &self.0.read_history, || {
-                        self.0.records.read_token(id)
+                        self.0.records.access().read_token(id)
                     })
                     .await
             }

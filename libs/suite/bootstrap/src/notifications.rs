@@ -80,10 +80,13 @@ impl SubscribedTenants {
         }
 
         let asked = Instant::now();
-        let read = timeout(READ_TIMEOUT, self.records.has_receivers(Some(tenant)))
-            .await
-            .map_err(late)
-            .flatten();
+        let read = timeout(
+            READ_TIMEOUT,
+            self.records.receivers().has_receivers(Some(tenant)),
+        )
+        .await
+        .map_err(late)
+        .flatten();
         let has_receivers =
             read.or_else(|error| answer.map(|known| known.has_receivers).ok_or(error))?;
         *answer = Some(Answer {

@@ -110,6 +110,7 @@ impl TaskFinder<'_> {
         // A newer task without a state may have taken the name of a deleted task.
         Ok(self
             .records
+            .names()
             .find_name_holder(self.tenant, name)
             .await?
             .or(with_state))

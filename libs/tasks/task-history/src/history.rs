@@ -330,7 +330,8 @@ impl<'a> History<'a> {
 
     /// Returns true if a command is missing because its task was purged, or because it was removed as an old one.
     pub async fn is_removed(&self, revision: Revision) -> Result<bool, Error> {
-        Ok(self.last_revision() > Some(revision) || self.records.is_purged(self.key.id).await?)
+        Ok(self.last_revision() > Some(revision)
+            || self.records.purges().is_purged(self.key.id).await?)
     }
 
     /// Returns true if the last command has deleted the task completely.

@@ -14,7 +14,8 @@ use serde::Deserialize;
 use task_model::{Action, Command, Fact, Revision, TaskId, TaskKey};
 use task_records::Records;
 
-/// Header of `task.submitted` with a copy of a new task's command, from [`Records::seal_copy`].
+/// Header of `task.submitted` with a copy of a new task's command, from
+/// [`task_records::RecordEncryption::seal_copy`].
 pub const COMMAND_HEADER: &str = "marea-command";
 
 /// Minimum length of a queue at which messages are probably not lost, but still waiting in the queue.

@@ -1,15 +1,13 @@
 //! Stores tenants and tokens. Administrators may change them in place.
 
-use blobs::Error;
-use futures::{StreamExt, TryStreamExt, stream};
+use std::sync::Arc;
+
+use blobs::{Blobs, Error};
 use jiff::Timestamp;
-use serde::de::DeserializeOwned;
 use task_model::{Tenant, TenantName, access::Token};
 
-use crate::{ACCESS_CHANGES, Records, TENANT_CHANGES, keys, skip_invalid};
+use crate::{ACCESS_CHANGES, TENANT_CHANGES, keys, listing::read_all_under};
 
-/// Number of concurrent reads in lists.
-pub(crate) const CONCURRENT_READS: usize = 16;
 /// Maximum length of a token's id, which may come from any caller and becomes part of a key.
 const MAX_TOKEN_ID_BYTES: usize = 64;
 
@@ -31,7 +29,13 @@ pub(crate) fn key_of_token(prefix: &str, id: &str) -> Option<String> {
     valid.then(|| format!("{prefix}{id}"))
 }
 
-impl Records {
+/// Tenants, tokens and logins.
+#[derive(Clone)]
+pub struct AccessRecords {
+    pub(crate) blobs: Arc<dyn Blobs>,
+}
+
+impl AccessRecords {
     /// Writes a tenant, or replaces it.
     pub async fn put_tenant(&self, record: &Tenant) -> Result<(), Error> {
         self.change_tenant(self.blobs.put_json(&tenant_key(&record.name), record))
@@ -52,9 +56,9 @@ impl Records {
     }
 
     /// Returns every tenant that an administrator created, sorted by name, without those whose record is invalid. To
-    /// find the tenants that have tasks, use [`Records::list_tenants_with_task_records`].
+    /// find the tenants that have tasks, use [`crate::Records::list_tenants_with_task_records`].
     pub async fn list_tenants(&self) -> Result<Vec<Tenant>, Error> {
-        self.read_all_under(keys::TENANTS).await
+        read_all_under(&self.blobs, keys::TENANTS).await
     }
 
     /// Deletes a tenant's access record, but neither its tokens nor its tasks.
@@ -84,10 +88,10 @@ impl Records {
 
     /// Returns every token, sorted by id, without those whose record is invalid.
     pub async fn list_tokens(&self) -> Result<Vec<Token>, Error> {
-        self.read_all_under(keys::TOKENS).await
+        read_all_under(&self.blobs, keys::TOKENS).await
     }
 
-    /// Returns the tokens of a tenant, like [`Records::list_tokens`].
+    /// Returns the tokens of a tenant, like [`AccessRecords::list_tokens`].
     pub async fn list_tokens_of(&self, tenant: &TenantName) -> Result<Vec<Token>, Error> {
         let mut tokens = self.list_tokens().await?;
         tokens.retain(|token| token.tenant == *tenant);
@@ -118,7 +122,7 @@ impl Records {
     }
 
     /// Returns the name of every tenant that an administrator created and the time of its last change, like
-    /// [`Records::list_token_changes`].
+    /// [`AccessRecords::list_token_changes`].
     pub async fn list_tenant_changes(&self) -> Result<Vec<(TenantName, Timestamp)>, Error> {
         let changes = self.list_changes(keys::TENANTS).await?;
         Ok(changes
@@ -134,21 +138,5 @@ impl Records {
             Some((name, entry.modified))
         });
         Ok(named.collect())
-    }
-
-    pub(crate) async fn read_all_under<T: DeserializeOwned>(
-        &self,
-        prefix: &str,
-    ) -> Result<Vec<T>, Error> {
-        let entries = self.blobs.list(prefix, None, usize::MAX).await?;
-        let reads = entries.into_iter().map(|entry| async move {
-            let read = self.blobs.read_json(&entry.key).await;
-            skip_invalid(read).map(Option::flatten)
-        });
-        let found: Vec<Option<T>> = stream::iter(reads)
-            .buffered(CONCURRENT_READS)
-            .try_collect()
-            .await?;
-        Ok(found.into_iter().flatten().collect())
     }
 }

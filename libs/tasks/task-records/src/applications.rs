@@ -1,9 +1,9 @@
 //! The Applications that each follower has reported, and the approvals that it has not used yet. They exist before their
 //! tasks do.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use blobs::Error;
+use blobs::{Blobs, Error};
 use jiff::{SignedDuration, Timestamp};
 use sha2::{Digest, Sha256};
 use task_model::{
@@ -11,7 +11,7 @@ use task_model::{
     api::{ApplicationStatus, ApplicationsReport, CommitApproval},
 };
 
-use crate::{Records, keys::APPLICATIONS, skip_invalid};
+use crate::{keys::APPLICATIONS, listing::skip_invalid};
 
 /// Time after its last report at which a follower is forgotten.
 const REPORT_LIFETIME: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -20,7 +20,12 @@ fn approval_key(tenant: &TenantName, name: &str) -> String {
     format!("{APPLICATIONS}{tenant}/approvals/{name}")
 }
 
-impl Records {
+/// Reports and approvals of Applications.
+pub struct ApplicationRecords {
+    pub(crate) blobs: Arc<dyn Blobs>,
+}
+
+impl ApplicationRecords {
     /// Replaces the report of the follower of this repository and folder.
     pub async fn put_applications(
         &self,

@@ -1,12 +1,17 @@
 //! The audit log: one record per change of a tenant, a token or a contest. Its keys sort the newest first.
 
-use blobs::Error;
+use std::sync::Arc;
+
+use blobs::{Blobs, Error};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use task_model::api::{AuditEntry, AuditPage};
 use uuid::Uuid;
 
-use crate::{Records, access::CONCURRENT_READS, keys::AUDIT_LOG, skip_invalid};
+use crate::{
+    keys::AUDIT_LOG,
+    listing::{CONCURRENT_READS, skip_invalid},
+};
 
 fn time_prefix(time: Timestamp) -> String {
     format!(
@@ -15,9 +20,14 @@ fn time_prefix(time: Timestamp) -> String {
     )
 }
 
-impl Records {
+/// Audit log.
+pub struct AuditLog {
+    pub(crate) blobs: Arc<dyn Blobs>,
+}
+
+impl AuditLog {
     /// Adds an entry.
-    pub async fn add_audit_entry(&self, entry: &AuditEntry) -> Result<(), Error> {
+    pub async fn add_entry(&self, entry: &AuditEntry) -> Result<(), Error> {
         self.blobs
             .put_json(
                 &format!("{}-{}", time_prefix(entry.time), Uuid::now_v7().simple()),
@@ -27,7 +37,7 @@ impl Records {
     }
 
     /// Deletes the entries that are older than this time.
-    pub async fn delete_audit_entries_before(&self, time: Timestamp) -> Result<(), Error> {
+    pub async fn delete_entries_before(&self, time: Timestamp) -> Result<(), Error> {
         let old = self
             .blobs
             .list(AUDIT_LOG, Some(&time_prefix(time)), usize::MAX)
@@ -38,7 +48,7 @@ impl Records {
     }
 
     /// Passes every entry to `edit`, and stores those for which it returns true.
-    pub async fn edit_audit_log(
+    pub async fn edit_entries(
         &self,
         edit: &(dyn Fn(&mut AuditEntry) -> bool + Sync),
     ) -> Result<(), Error> {
@@ -67,11 +77,7 @@ impl Records {
     }
 
     /// Returns up to `limit` entries, after those of the page whose `next` is `cursor`.
-    pub async fn read_audit_log(
-        &self,
-        cursor: Option<&str>,
-        limit: usize,
-    ) -> Result<AuditPage, Error> {
+    pub async fn read_page(&self, cursor: Option<&str>, limit: usize) -> Result<AuditPage, Error> {
         let after = cursor.map(|cursor| format!("{AUDIT_LOG}{cursor}"));
         let mut listed = self
             .blobs

@@ -1,18 +1,18 @@
-//! Claims names of tasks and idempotency keys with records that can only be created once.
+//! Claims names of tasks with records that can only be created once.
 //!
 //! Claims of a name are numbered, and the task in the last one has the name. To take over a name, a process creates the
 //! claim with the next number. If several processes try this at the same time, only one can create it.
 //!
 //! Updating one record in place would need a compare-and-swap, which S3 and GCS offer but a folder does not.
 
-use blobs::Error;
+use std::sync::Arc;
+
+use blobs::{Blobs, Error, json::encode};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
-use task_model::{Revision, TaskId, TaskKey, TaskName, TenantName};
+use task_model::{TaskId, TaskKey, TaskName, TenantName};
 
-#[cfg(doc)]
-use crate::CLAIM_TAKEOVER_AGE;
-use crate::{IDEMPOTENCY_KEY_LIFETIME, Records, encode, keys, tasks::MAX_KEYS_PER_LIST};
+use crate::{keys, listing::MAX_KEYS_PER_LIST};
 
 #[cfg(test)]
 mod tests;
@@ -23,8 +23,8 @@ const MAX_ATTEMPTS: usize = 8;
 /// Highest number of a claim. Keys contain six digits.
 const MAX_CLAIM_NUMBER: u32 = 999_999;
 
-/// Age after which a claim is renewed if its task claims the name again. After [`CLAIM_TAKEOVER_AGE`], another task
-/// could take over the old claim before the repeated request has stored its command.
+/// Age after which a claim is renewed if its task claims the name again. After [`crate::CLAIM_TAKEOVER_AGE`], another
+/// task could take over the old claim before the repeated request has stored its command.
 const CLAIM_RENEWAL_AGE: SignedDuration = SignedDuration::from_secs(15);
 
 /// Result of claiming a name.
@@ -32,25 +32,8 @@ const CLAIM_RENEWAL_AGE: SignedDuration = SignedDuration::from_secs(15);
 pub enum NameClaim {
     /// The task has the name.
     Claimed,
-    /// Another task has the name. If that task was deleted, use [`Records::take_over_name`].
+    /// Another task has the name. If that task was deleted, use [`NameClaims::take_over_name`].
     Taken(TaskId),
-}
-
-/// Result of checking an idempotency key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum IdempotencyClaim {
-    /// First request with this key.
-    New,
-    /// Repeated request. Continue with this task.
-    Same {
-        /// Id of the task.
-        id: TaskId,
-        /// Lowest revision number that the command can have. If another command gets this number first, the command has
-        /// a higher one.
-        revision: Revision,
-    },
-    /// The key was already used for another request.
-    OtherRequest,
 }
 
 /// Stored claim of a name. Claims are never changed, and only a purge deletes them. So creating claim 1 fails if the
@@ -68,18 +51,12 @@ pub(crate) struct LastNameClaim {
     pub(crate) holder: Option<TaskId>,
 }
 
-#[derive(PartialEq, Serialize, Deserialize)]
-struct IdempotencyRecord {
-    #[serde(rename = "body")]
-    request_hash: String,
-    task: TaskId,
-    revision: Revision,
-    /// Time of the first request. `None` in records of earlier versions, which expire when the sweep deletes them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    created: Option<Timestamp>,
+/// Claims of the names of tasks.
+pub struct NameClaims {
+    pub(crate) blobs: Arc<dyn Blobs>,
 }
 
-impl Records {
+impl NameClaims {
     /// Claims a name for a task. Repeated claims of the same task succeed.
     pub async fn claim_name(
         &self,
@@ -99,7 +76,7 @@ impl Records {
     }
 
     /// Claims a name that task `from` has. The caller knows that `from` was deleted. If `from` was never stored, use
-    /// [`Records::take_over_claim`], because a repeated request may renew its claim at the same time.
+    /// [`NameClaims::take_over_claim`], because a repeated request may renew its claim at the same time.
     pub async fn take_over_name(
         &self,
         tenant: &TenantName,
@@ -304,117 +281,5 @@ impl Records {
             }
             _ => Ok(false),
         }
-    }
-
-    /// Stores an idempotency key for a request, or returns its earlier use. Hashes are in hexadecimal. Keys expire
-    /// after [`IDEMPOTENCY_KEY_LIFETIME`].
-    pub async fn claim_idempotency_key(
-        &self,
-        tenant: &TenantName,
-        key_hash: &str,
-        request_hash: &str,
-        id: TaskId,
-        revision: Revision,
-    ) -> Result<IdempotencyClaim, Error> {
-        let claim = keys::idempotency_key(tenant, key_hash);
-        let now = Timestamp::now();
-        // The hash covers the values of Secrets, so it would confirm guesses of them.
-        let wrapped = self
-            .wrapping_keys
-            .wrap_text(&claim, request_hash)
-            .unwrap_or_else(|| request_hash.to_owned());
-        let request = IdempotencyRecord {
-            request_hash: wrapped,
-            task: id,
-            revision,
-            created: Some(now),
-        };
-
-        for _ in 0..MAX_ATTEMPTS {
-            if self.blobs.create_json(&claim, &request).await? {
-                return Ok(IdempotencyClaim::New);
-            }
-
-            let stored = self.blobs.read_json::<IdempotencyRecord>(&claim).await?;
-            let created = stored.as_ref().and_then(|stored| stored.created);
-            if let Some(created) =
-                created.filter(|at| now.duration_since(*at) > IDEMPOTENCY_KEY_LIFETIME)
-            {
-                self.replace_expired_key(&claim, created, &request).await?;
-                continue;
-            }
-
-            match stored {
-                Some(stored) if stored == request => return Ok(IdempotencyClaim::New),
-                Some(stored) => {
-                    let unwrapped = self.wrapping_keys.unwrap_text(&claim, &stored.request_hash);
-                    if unwrapped.as_deref().unwrap_or(stored.request_hash.as_str()) != request_hash
-                    {
-                        return Ok(IdempotencyClaim::OtherRequest);
-                    }
-                    return Ok(IdempotencyClaim::Same {
-                        id: stored.task,
-                        revision: stored.revision,
-                    });
-                }
-                // The sweep deleted the key in the meantime.
-                None => {}
-            }
-        }
-
-        Err(Error::Unavailable(
-            "the idempotency key was changed concurrently; try again".to_owned(),
-        ))
-    }
-
-    /// Replaces the record of an expired key, which was created at `created`. If several requests use the key at the
-    /// same time, the record of the first one is valid for all.
-    async fn replace_expired_key(
-        &self,
-        claim: &str,
-        created: Timestamp,
-        request: &IdempotencyRecord,
-    ) -> Result<(), Error> {
-        // The successor can be created only once. It is copied to the key, because the next request looks there.
-        let successor = format!("{claim}-{}", created.as_millisecond());
-        self.blobs.create_json(&successor, request).await?;
-        if let Some(first) = self
-            .blobs
-            .read_json::<IdempotencyRecord>(&successor)
-            .await?
-        {
-            self.blobs.put_json(claim, &first).await?;
-        }
-        Ok(())
-    }
-
-    /// Returns the task of the request that has used an idempotency key within its lifetime.
-    pub async fn find_idempotent_task(
-        &self,
-        tenant: &TenantName,
-        key_hash: &str,
-    ) -> Result<Option<TaskId>, Error> {
-        let claim = keys::idempotency_key(tenant, key_hash);
-        let Some(stored) = self.blobs.read_json::<IdempotencyRecord>(&claim).await? else {
-            return Ok(None);
-        };
-
-        let age = stored.created.map(|at| Timestamp::now().duration_since(at));
-        Ok(age
-            .is_none_or(|age| age <= IDEMPOTENCY_KEY_LIFETIME)
-            .then_some(stored.task))
-    }
-
-    /// Returns true if an idempotency key was first used within its lifetime. `claim` is its record.
-    pub(crate) async fn is_idempotency_key_valid(
-        &self,
-        claim: &str,
-        now: Timestamp,
-    ) -> Result<bool, Error> {
-        let created = match self.blobs.read_json::<IdempotencyRecord>(claim).await {
-            Err(Error::Corrupt { .. }) => None,
-            stored => stored?.and_then(|stored| stored.created),
-        };
-        Ok(created.is_some_and(|at| now.duration_since(at) <= IDEMPOTENCY_KEY_LIFETIME))
     }
 }

@@ -1,10 +1,12 @@
 //! Index of the tasks whose deletion has begun, by time. With it, the check of `max_tasks` reads only these tasks.
 
-use blobs::Error;
+use std::sync::Arc;
+
+use blobs::{Blobs, Error};
 use jiff::{SignedDuration, Timestamp};
 use task_model::TaskId;
 
-use crate::{Records, tasks::MAX_KEYS_PER_LIST};
+use crate::listing::MAX_KEYS_PER_LIST;
 
 const DELETIONS: &str = "_deletions/";
 /// Time for which readers rely on an entry.
@@ -19,7 +21,13 @@ fn time_key(time: Timestamp) -> String {
     format!("{DELETIONS}{:012}", time.as_second())
 }
 
-impl Records {
+/// Index of the tasks whose deletion has begun.
+#[derive(Clone)]
+pub struct DeletionIndex {
+    pub(crate) blobs: Arc<dyn Blobs>,
+}
+
+impl DeletionIndex {
     /// Adds an entry. Must be called before the records of the task change, so that no crash hides a deletion.
     pub(crate) async fn note_deletion(&self, id: TaskId) -> Result<(), Error> {
         self.blobs

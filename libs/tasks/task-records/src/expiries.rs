@@ -1,10 +1,12 @@
 //! Index of the times at which tasks expire, earliest first. Only a task's last command says whether it does.
 
-use blobs::Error;
+use std::sync::Arc;
+
+use blobs::{Blobs, Error};
 use jiff::Timestamp;
 use task_model::{Revision, TaskKey};
 
-use crate::{Records, keys::EXPIRIES};
+use crate::keys::EXPIRIES;
 
 /// Number of entries per list call.
 const PAGE_SIZE: usize = 100;
@@ -46,7 +48,12 @@ impl Expiry {
     }
 }
 
-impl Records {
+/// Index of the times at which tasks expire.
+pub struct ExpiryIndex {
+    pub(crate) blobs: Arc<dyn Blobs>,
+}
+
+impl ExpiryIndex {
     /// Adds an entry. Must be called before its command is stored, so that no crash leaves a task without one.
     pub async fn add_expiry(&self, expiry: &Expiry) -> Result<(), Error> {
         self.blobs.put_json(&expiry.key(), &true).await

@@ -1,16 +1,26 @@
 //! Last check of the repository that a task follows. It is deleted with the task.
 
-use blobs::Error;
+use std::sync::Arc;
+
+use blobs::{Blobs, Error};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use task_model::{TaskId, TaskKey, TenantName, api::FollowStatus};
 
-use crate::{Records, access::CONCURRENT_READS, keys::FOLLOWS, skip_invalid};
+use crate::{
+    keys::FOLLOWS,
+    listing::{CONCURRENT_READS, skip_invalid},
+};
 
 fn follow_key(key: &TaskKey) -> String {
     format!("{FOLLOWS}{}/{}", key.tenant, key.id)
 }
 
-impl Records {
+/// Last checks of the repositories that tasks follow.
+pub struct FollowRecords {
+    pub(crate) blobs: Arc<dyn Blobs>,
+}
+
+impl FollowRecords {
     /// Returns the last check; `None` if there is none, or if it is damaged.
     pub async fn read_follow(&self, key: &TaskKey) -> Result<Option<FollowStatus>, Error> {
         Ok(skip_invalid(self.blobs.read_json(&follow_key(key)).await)?.flatten())

@@ -23,15 +23,20 @@
 //! that has Secrets in plain text is replaced once, by its encrypted form.
 
 mod access;
+mod announcements;
 mod applications;
 mod audit_log;
 mod changes;
 mod claims;
 mod deleted_tenants;
 mod deletions;
+mod erasure;
 mod expiries;
 mod follows;
+mod idempotency;
+mod jobs;
 mod keys;
+mod listing;
 mod log_excerpts;
 mod logins;
 mod namespaces;
@@ -53,35 +58,52 @@ use std::sync::{
     atomic::{AtomicBool, AtomicU8, Ordering},
 };
 
-use blobs::{Blobs, Error, MeasuredBlobs, PROBE_KEY, json::encode};
-pub use changes::{ACCESS_CHANGES, COMMAND_CHANGES, TENANT_CHANGES, VERSION_CHANGES};
-pub use claims::{IdempotencyClaim, NameClaim};
-pub use deleted_tenants::DeletedTenant;
-pub use expiries::Expiry;
-pub use logins::{Login, Membership};
-pub use namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim};
-pub use receivers::{AnnouncedStates, ContestEnd, ReceiverSecret};
-pub use scaling::{KEPT_SCALING_STATES, RecordingBlock};
-pub use secrets::SealedSecrets;
-pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepLimits, SweepReport};
-pub use task_keys::{KEY_MISSING, RewrapReport, WrappingKeys};
-pub use tasks::{
-    ABANDONED_AFTER, ExistingRecords, LOST_AFTER, ListedTask, find_lost, find_unprocessed,
-};
-pub use usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS, find_day};
+use blobs::{Blobs, Error, MeasuredBlobs, PROBE_KEY};
 use uuid::Uuid;
-pub use version_histories::VERSION_HISTORIES;
+
+use crate::jobs::Jobs;
+pub use crate::{
+    access::AccessRecords,
+    announcements::{AnnouncedStates, AnnouncementRecords, ContestEnd},
+    applications::ApplicationRecords,
+    audit_log::AuditLog,
+    changes::{ACCESS_CHANGES, COMMAND_CHANGES, TENANT_CHANGES, VERSION_CHANGES},
+    claims::{NameClaim, NameClaims},
+    deleted_tenants::{DeletedTenant, DeletedTenantRecords},
+    deletions::DeletionIndex,
+    erasure::{erase_task, erase_tenant},
+    expiries::{Expiry, ExpiryIndex},
+    follows::FollowRecords,
+    idempotency::{IDEMPOTENCY_KEY_LIFETIME, IdempotencyClaim, IdempotencyKeys},
+    log_excerpts::LogExcerptRecords,
+    logins::{Login, Membership},
+    namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim, NamespaceClaims},
+    plain_records::{mark_all_sealed, needs_sealing, seal_plain_records},
+    purge::PurgeMarkers,
+    receivers::{ReceiverRecords, ReceiverSecret},
+    scaling::{KEPT_SCALING_STATES, RecordingBlock, ScalingRecords},
+    secrets::{SealedSecrets, SecretRecords},
+    shared_storage::SharedStorageClaim,
+    sweep::{SweepLimits, SweepReport, sweep, sweep_with_limits},
+    task_keys::{KEY_MISSING, RecordEncryption, RewrapReport, WrappingKeys},
+    tasks::{
+        ABANDONED_AFTER, ExistingRecords, LOST_AFTER, ListedTask, find_lost, find_unprocessed,
+    },
+    usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS, UsageRecords, find_day},
+    version_histories::{VERSION_HISTORIES, VersionHistories},
+};
 
 /// Key without a record. Google charges nothing for reading it.
 const ABSENT_KEY: &str = "_absent";
 /// Number of readiness checks that read this key, after one has shown that the bucket exists.
 const FREE_CHECKS: u8 = 5;
 
-/// Records of tasks, names, idempotency keys, tenants and tokens. Cheap to clone.
+/// Records of the commands of tasks. Accessors such as [`Self::access`] and [`Self::usage`] return the records of other
+/// jobs. Cheap to clone.
 #[derive(Clone)]
 pub struct Records {
     blobs: Arc<dyn Blobs>,
-    wrapping_keys: Arc<WrappingKeys>,
+    jobs: Arc<Jobs>,
     /// True if [`COMMAND_CHANGES`] has to be renewed.
     has_new_commands: Arc<AtomicBool>,
     /// Remainder of [`FREE_CHECKS`].
@@ -91,9 +113,10 @@ pub struct Records {
 impl Records {
     /// Wraps a store, and measures all calls.
     pub fn new(blobs: Arc<dyn Blobs>) -> Self {
+        let blobs: Arc<dyn Blobs> = Arc::new(MeasuredBlobs::new(blobs));
         Self {
-            blobs: Arc::new(MeasuredBlobs::new(blobs)),
-            wrapping_keys: Arc::default(),
+            jobs: Arc::new(Jobs::new(&blobs, WrappingKeys::default())),
+            blobs,
             has_new_commands: Arc::default(),
             free_checks: Arc::default(),
         }
@@ -103,7 +126,7 @@ impl Records {
     #[must_use]
     pub fn with_wrapping_keys(self, keys: WrappingKeys) -> Self {
         Self {
-            wrapping_keys: Arc::new(keys),
+            jobs: Arc::new(Jobs::new(&self.blobs, keys)),
             ..self
         }
     }
@@ -165,17 +188,5 @@ impl Records {
     /// Records that the states of all tasks were compared with their records, in this incarnation of the state store.
     pub async fn put_compared_incarnation(&self, incarnation: &str) -> Result<(), Error> {
         self.blobs.put_json(keys::COMPARED, &incarnation).await
-    }
-}
-
-/// Returns `None` for an invalid record, and logs an error with its key. For lists and sweeps, which must not fail
-/// because of one record.
-fn skip_invalid<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
-    match result {
-        Err(error @ Error::Corrupt { .. }) => {
-            tracing::error!(%error, "skipped an invalid record");
-            Ok(None)
-        }
-        result => result.map(Some),
     }
 }

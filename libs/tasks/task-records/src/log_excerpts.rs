@@ -1,13 +1,20 @@
 //! Last lines of a task's crashed containers. Unlike the records of its commands, they are deleted with the task.
 
-use blobs::Error;
+use std::sync::Arc;
+
+use blobs::{Blobs, Error};
 use task_model::{LogExcerpt, LogExcerpts, Revision, TaskKey};
 
-use crate::{Records, keys, skip_invalid};
+use crate::{keys, listing::skip_invalid};
 
-impl Records {
+/// Last lines of crashed containers.
+pub struct LogExcerptRecords {
+    pub(crate) blobs: Arc<dyn Blobs>,
+}
+
+impl LogExcerptRecords {
     /// Returns the excerpts of a task. Empty if there are none, or if they are damaged.
-    pub async fn read_log_excerpts(&self, key: &TaskKey) -> Result<LogExcerpts, Error> {
+    pub async fn read(&self, key: &TaskKey) -> Result<LogExcerpts, Error> {
         Ok(
             skip_invalid(self.blobs.read_json(&keys::log_excerpts_key(key)).await)?
                 .flatten()
@@ -16,13 +23,13 @@ impl Records {
     }
 
     /// Adds excerpts of a revision, and drops those of other revisions. Needs the lease of the task.
-    pub async fn add_log_excerpts(
+    pub async fn add(
         &self,
         key: &TaskKey,
         revision: Revision,
         newer: Vec<LogExcerpt>,
     ) -> Result<(), Error> {
-        let mut excerpts = self.read_log_excerpts(key).await?;
+        let mut excerpts = self.read(key).await?;
         excerpts.add(revision, newer);
         self.blobs
             .put_json(&keys::log_excerpts_key(key), &excerpts)
@@ -30,7 +37,7 @@ impl Records {
     }
 
     /// Deletes the excerpts of a task.
-    pub async fn delete_log_excerpts(&self, key: &TaskKey) -> Result<(), Error> {
+    pub async fn delete(&self, key: &TaskKey) -> Result<(), Error> {
         self.blobs.delete(&keys::log_excerpts_key(key)).await
     }
 }

@@ -5,10 +5,9 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Records,
-    access::key_of_token,
+    access::{AccessRecords, key_of_token},
     keys::{LOGINS, REVOKED_NOTES, REVOKED_TOKENS},
-    skip_invalid,
+    listing::{read_all_under, skip_invalid},
 };
 
 /// Login of a person.
@@ -45,7 +44,7 @@ pub struct Membership {
     pub domain: Option<String>,
 }
 
-impl Records {
+impl AccessRecords {
     /// Writes a login, or replaces it.
     pub async fn put_login(&self, login: &Login) -> Result<(), Error> {
         self.blobs
@@ -55,7 +54,7 @@ impl Records {
 
     /// Returns every login whose record is valid.
     pub async fn list_logins(&self) -> Result<Vec<Login>, Error> {
-        self.read_all_under(LOGINS).await
+        read_all_under(&self.blobs, LOGINS).await
     }
 
     /// Returns true if a token has a login.

@@ -7,13 +7,19 @@
 //! Checking the other tenants would not be enough, because one of them may be written at the same moment. A tenant
 //! without claims is found by its record, and claims its namespaces when it is stored again.
 
-use blobs::Error;
+use std::sync::Arc;
+
+use blobs::{Blobs, Error, json::encode};
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use task_model::{Tenant, TenantName};
 
-use crate::{Records, access::CONCURRENT_READS, keys};
+use crate::{
+    access::AccessRecords,
+    keys,
+    listing::{CONCURRENT_READS, skip_invalid},
+};
 
 /// Maximum number of attempts to claim a namespace while others claim it too.
 const MAX_ATTEMPTS: usize = 8;
@@ -49,7 +55,13 @@ struct LastNamespaceClaim {
     made: Timestamp,
 }
 
-impl Records {
+/// Claims of namespaces.
+pub struct NamespaceClaims {
+    pub(crate) blobs: Arc<dyn Blobs>,
+    pub(crate) access: AccessRecords,
+}
+
+impl NamespaceClaims {
     /// Claims a namespace for a tenant, as of `now`. Repeated claims of the same tenant succeed.
     pub async fn claim_namespace(
         &self,
@@ -69,6 +81,7 @@ impl Records {
                     return Ok(NamespaceClaim::Kept);
                 }
                 if self
+                    .access
                     .read_tenant(holder)
                     .await?
                     .is_some_and(|t| lists_namespace(&t, namespace))
@@ -87,7 +100,7 @@ impl Records {
                 .blobs
                 .create(
                     &keys::namespace_claim_key(namespace, number),
-                    super::encode(&new_claim(Some(tenant))),
+                    encode(&new_claim(Some(tenant))),
                 )
                 .await?
             {
@@ -166,7 +179,7 @@ impl Records {
         {
             let mut holders = Vec::new();
             for claim in claims {
-                let stored = crate::skip_invalid(
+                let stored = skip_invalid(
                     self.blobs
                         .read_json::<StoredNamespaceClaim>(&claim.key)
                         .await,

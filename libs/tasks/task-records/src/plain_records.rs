@@ -8,112 +8,113 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::{Serialize, de::DeserializeOwned};
 use task_model::{Action, Command, Rendered, SourceFile, TaskKey};
 
-use crate::{Records, keys, sealed::SEALED_START, skip_invalid};
+use crate::{Records, keys, listing::skip_invalid, sealed::SEALED_START};
 
 /// Number of tasks that are encrypted at the same time. Each may have a record of 8 MiB in memory.
 const CONCURRENT_TASKS: usize = 4;
 
-impl Records {
-    /// Returns true if there is a key, and [`Self::mark_all_sealed`] has not been called for this store.
-    pub async fn needs_sealing(&self) -> Result<bool, Error> {
-        Ok(self.encrypts_secrets() && self.blobs.get(keys::ALL_SEALED).await?.is_none())
+/// Returns true if there is a key, and [`mark_all_sealed`] has not been called for this store.
+pub async fn needs_sealing(records: &Records) -> Result<bool, Error> {
+    Ok(records.encryption().encrypts_secrets()
+        && records.blobs.get(keys::ALL_SEALED).await?.is_none())
+}
+
+/// Records that [`seal_plain_records`] has succeeded. No service writes such records again.
+pub async fn mark_all_sealed(records: &Records) -> Result<(), Error> {
+    records.blobs.put_json(keys::ALL_SEALED, &true).await
+}
+
+/// Encrypts all commands and renderings that have Secrets in plain text, and returns their number. The two
+/// functions hide the values of Secrets. Those of deleted tasks become unreadable.
+pub async fn seal_plain_records(
+    records: &Records,
+    redact_source: fn(&SourceFile) -> String,
+    redact_rendered: fn(Rendered) -> Rendered,
+) -> Result<usize, Error> {
+    let mut sealed = 0;
+    for tenant in records.list_tenants_with_task_records().await? {
+        let ids = records.list_tasks(&tenant, None, usize::MAX).await?;
+        let tasks = stream::iter(ids).map(|id| {
+            let task = TaskKey {
+                tenant: tenant.clone(),
+                id,
+            };
+            seal_task(records, task, redact_source, redact_rendered)
+        });
+
+        let counts: Vec<usize> = tasks
+            .buffer_unordered(CONCURRENT_TASKS)
+            .try_collect()
+            .await?;
+        sealed += counts.iter().sum::<usize>();
+    }
+    Ok(sealed)
+}
+
+async fn seal_task(
+    records: &Records,
+    task: TaskKey,
+    redact_source: fn(&SourceFile) -> String,
+    redact_rendered: fn(Rendered) -> Rendered,
+) -> Result<usize, Error> {
+    let mut sealed = 0;
+    for revision in records.list_existing_records(&task).await?.into_keys() {
+        let name = keys::record_key(&task, revision, keys::COMMAND);
+        if seal_in_place(records, &task, &name, |command| {
+            redact_command(command, redact_source)
+        })
+        .await?
+        {
+            sealed += 1;
+        }
+
+        let name = keys::record_key(&task, revision, keys::RENDERED);
+        if seal_in_place(records, &task, &name, redact_rendered).await? {
+            sealed += 1;
+        }
+    }
+    if sealed == 0 {
+        return Ok(0);
     }
 
-    /// Records that [`Self::seal_plain_records`] has succeeded. No service writes such records again.
-    pub async fn mark_all_sealed(&self) -> Result<(), Error> {
-        self.blobs.put_json(keys::ALL_SEALED, &true).await
+    // The writes above may have brought back records that a purge had deleted in the meantime.
+    if records.purges().is_purged(task.id).await? {
+        records.delete_revisions(&task, |_| true).await?;
+    }
+    // After a crash here, the sweep deletes the keys.
+    if skip_invalid(records.is_gone(&task).await)? == Some(true) {
+        records.encryption().delete_task_keys(&task).await?;
+    }
+    Ok(sealed)
+}
+
+/// Returns false if the record is absent, invalid, encrypted already, or without Secrets.
+async fn seal_in_place<T: Serialize + DeserializeOwned + Clone + PartialEq + Sync>(
+    records: &Records,
+    task: &TaskKey,
+    name: &str,
+    redact: impl FnOnce(T) -> T,
+) -> Result<bool, Error> {
+    let Some(json) = records.blobs.get(name).await? else {
+        return Ok(false);
+    };
+    if json.starts_with(SEALED_START) {
+        return Ok(false);
+    }
+    let Some(record) = skip_invalid(decode::<T>(name, &json))? else {
+        return Ok(false);
+    };
+    let hidden = redact(record.clone());
+    if hidden == record {
+        return Ok(false);
     }
 
-    /// Encrypts all commands and renderings that have Secrets in plain text, and returns their number. The two
-    /// functions hide the values of Secrets. Those of deleted tasks become unreadable.
-    pub async fn seal_plain_records(
-        &self,
-        redact_source: fn(&SourceFile) -> String,
-        redact_rendered: fn(Rendered) -> Rendered,
-    ) -> Result<usize, Error> {
-        let mut sealed = 0;
-        for tenant in self.list_tenants_with_task_records().await? {
-            let ids = self.list_tasks(&tenant, None, usize::MAX).await?;
-            let tasks = stream::iter(ids).map(|id| {
-                let task = TaskKey {
-                    tenant: tenant.clone(),
-                    id,
-                };
-                self.seal_task(task, redact_source, redact_rendered)
-            });
-
-            let counts: Vec<usize> = tasks
-                .buffer_unordered(CONCURRENT_TASKS)
-                .try_collect()
-                .await?;
-            sealed += counts.iter().sum::<usize>();
-        }
-        Ok(sealed)
-    }
-
-    async fn seal_task(
-        &self,
-        task: TaskKey,
-        redact_source: fn(&SourceFile) -> String,
-        redact_rendered: fn(Rendered) -> Rendered,
-    ) -> Result<usize, Error> {
-        let mut sealed = 0;
-        for revision in self.list_existing_records(&task).await?.into_keys() {
-            let name = keys::record_key(&task, revision, keys::COMMAND);
-            if self
-                .seal_in_place(&task, &name, |command| {
-                    redact_command(command, redact_source)
-                })
-                .await?
-            {
-                sealed += 1;
-            }
-
-            let name = keys::record_key(&task, revision, keys::RENDERED);
-            if self.seal_in_place(&task, &name, redact_rendered).await? {
-                sealed += 1;
-            }
-        }
-        if sealed == 0 {
-            return Ok(0);
-        }
-
-        // The writes above may have brought back records that a purge had deleted in the meantime.
-        if self.is_purged(task.id).await? {
-            self.delete_revisions(&task, |_| true).await?;
-        }
-        // After a crash here, the sweep deletes the keys.
-        if skip_invalid(self.is_gone(&task).await)? == Some(true) {
-            self.delete_task_keys(&task).await?;
-        }
-        Ok(sealed)
-    }
-
-    /// Returns false if the record is absent, invalid, encrypted already, or without Secrets.
-    async fn seal_in_place<T: Serialize + DeserializeOwned + Clone + PartialEq + Sync>(
-        &self,
-        task: &TaskKey,
-        name: &str,
-        redact: impl FnOnce(T) -> T,
-    ) -> Result<bool, Error> {
-        let Some(json) = self.blobs.get(name).await? else {
-            return Ok(false);
-        };
-        if json.starts_with(SEALED_START) {
-            return Ok(false);
-        }
-        let Some(record) = skip_invalid(decode::<T>(name, &json))? else {
-            return Ok(false);
-        };
-        let hidden = redact(record.clone());
-        if hidden == record {
-            return Ok(false);
-        }
-
-        let sealed = self.seal_record(task, name, json.into(), hidden).await?;
-        self.blobs.put_json(name, &sealed).await?;
-        Ok(true)
-    }
+    let sealed = records
+        .encryption()
+        .seal_record(task, name, json.into(), hidden)
+        .await?;
+    records.blobs.put_json(name, &sealed).await?;
+    Ok(true)
 }
 
 fn redact_command(mut command: Command, redact_source: fn(&SourceFile) -> String) -> Command {

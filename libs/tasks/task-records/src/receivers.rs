@@ -1,21 +1,21 @@
-//! Receivers of events, and the states that they were last notified of.
+//! Receivers of events.
 //!
 //! The address and the key of a receiver are a record of their own, which the setting `secrets_key` wraps like the key
 //! of a task.
 
-use blobs::Error;
-use jiff::Timestamp;
+use std::sync::Arc;
+
+use blobs::{Blobs, Error};
 use serde::{Deserialize, Serialize};
 use task_model::{
-    Revision, TaskKey, TenantName,
+    TenantName,
     api::{DeliveryAttempt, Receiver},
-    event::Event,
 };
 
 use crate::{
-    Records,
-    keys::{ANNOUNCED_CONTESTS, ANNOUNCED_TASKS, DELIVERY_ATTEMPTS, RECEIVER_SECRETS, RECEIVERS},
-    skip_invalid,
+    keys::{DELIVERY_ATTEMPTS, RECEIVER_SECRETS, RECEIVERS},
+    listing::{read_all_under, skip_invalid},
+    task_keys::WrappingKeys,
 };
 
 /// Secret parts of a receiver. Without `Debug`, so that no log has them.
@@ -27,41 +27,19 @@ pub struct ReceiverSecret {
     pub key: String,
 }
 
-/// Lasting states of a task for which events were published.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AnnouncedStates {
-    /// Event of the last change, until it is published.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub pending: Option<Event>,
-    /// Number of times that the task has turned unhealthy or has recovered. It is odd while the task is unhealthy.
-    pub health_changes: u32,
-    /// Last revision whose canary has waited for an approval, or 0.
-    pub canary: Revision,
-    /// Time of the follower's last report before it was found stalled, until it resumes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stalled: Option<Timestamp>,
-}
-
-/// State in which the standings of a contest's round were final.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ContestEnd {
-    /// Time of the close.
-    pub closed: Timestamp,
-    /// Number of counted batches.
-    pub batches: u64,
-}
-
 /// Returns `None` for a text that cannot be an id, such as one with a slash.
 fn receiver_key(prefix: &str, tenant: &TenantName, id: &str) -> Option<String> {
     let is_id = (1..=32).contains(&id.len()) && id.bytes().all(|digit| digit.is_ascii_hexdigit());
     is_id.then(|| format!("{prefix}{tenant}/{id}"))
 }
 
-fn announced_key(task: &TaskKey) -> String {
-    format!("{ANNOUNCED_TASKS}{}/{}", task.tenant, task.id)
+/// Receivers of events, with their secrets and last attempts.
+pub struct ReceiverRecords {
+    pub(crate) blobs: Arc<dyn Blobs>,
+    pub(crate) wrapping_keys: Arc<WrappingKeys>,
 }
 
-impl Records {
+impl ReceiverRecords {
     /// Stores a receiver.
     ///
     /// # Panics
@@ -94,7 +72,7 @@ impl Records {
 
     /// Returns the receivers of a tenant, without their last attempts.
     pub async fn list_receivers(&self, tenant: &TenantName) -> Result<Vec<Receiver>, Error> {
-        self.read_all_under(&format!("{RECEIVERS}{tenant}/")).await
+        read_all_under(&self.blobs, &format!("{RECEIVERS}{tenant}/")).await
     }
 
     /// Returns a receiver, without its last attempt.
@@ -171,47 +149,5 @@ impl Records {
             }
         }
         Ok(())
-    }
-
-    /// Returns the states of a task for which events were published.
-    pub async fn read_announced_states(&self, task: &TaskKey) -> Result<AnnouncedStates, Error> {
-        Ok(
-            skip_invalid(self.blobs.read_json(&announced_key(task)).await)?
-                .flatten()
-                .unwrap_or_default(),
-        )
-    }
-
-    /// Replaces these states.
-    pub async fn put_announced_states(
-        &self,
-        task: &TaskKey,
-        states: &AnnouncedStates,
-    ) -> Result<(), Error> {
-        self.blobs.put_json(&announced_key(task), states).await
-    }
-
-    /// Returns the last end of a contest's round that needs no further event.
-    pub async fn read_announced_end(&self, log_name: &str) -> Result<Option<ContestEnd>, Error> {
-        Ok(skip_invalid(
-            self.blobs
-                .read_json(&format!("{ANNOUNCED_CONTESTS}{log_name}"))
-                .await,
-        )?
-        .flatten())
-    }
-
-    /// Deletes that end.
-    pub async fn delete_announced_end(&self, log_name: &str) -> Result<(), Error> {
-        self.blobs
-            .delete(&format!("{ANNOUNCED_CONTESTS}{log_name}"))
-            .await
-    }
-
-    /// Replaces that end.
-    pub async fn put_announced_end(&self, log_name: &str, end: ContestEnd) -> Result<(), Error> {
-        self.blobs
-            .put_json(&format!("{ANNOUNCED_CONTESTS}{log_name}"), &end)
-            .await
     }
 }

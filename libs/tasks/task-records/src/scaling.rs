@@ -7,14 +7,14 @@
 //! States form a chain: each state is created once, and the last is valid. So a process that lost the leadership cannot
 //! overwrite the states of its successor.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use blobs::Error;
+use blobs::{Blobs, Error};
 use bytes::Bytes;
 use jiff::Timestamp;
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Records, TENANT_CHANGES};
+use crate::TENANT_CHANGES;
 
 const RULES: &str = "_scaling/rules";
 const STATES: &str = "_scaling/states/";
@@ -56,23 +56,25 @@ fn state_key(number: u64) -> String {
     format!("{STATES}{number:012}")
 }
 
-impl Records {
+/// Rules, states and recordings of the autoscaler.
+pub struct ScalingRecords {
+    pub(crate) blobs: Arc<dyn Blobs>,
+}
+
+impl ScalingRecords {
     /// Returns the last valid text of each file with scaling rules, by the name of the file.
-    pub async fn read_valid_scaling_rules(&self) -> Result<BTreeMap<String, String>, Error> {
+    pub async fn read_valid_rules(&self) -> Result<BTreeMap<String, String>, Error> {
         Ok(self.blobs.read_json(RULES).await?.unwrap_or_default())
     }
 
     /// Stores the last valid text of each file with scaling rules. A text is used only while its file is invalid or
     /// cannot be read.
-    pub async fn put_valid_scaling_rules(
-        &self,
-        texts: &BTreeMap<String, String>,
-    ) -> Result<(), Error> {
+    pub async fn put_valid_rules(&self, texts: &BTreeMap<String, String>) -> Result<(), Error> {
         self.blobs.put_json(RULES, texts).await
     }
 
     /// Returns the autoscaler's last state with its number. `None` if there is no state yet.
-    pub async fn read_scaling_state<T: DeserializeOwned>(&self) -> Result<Option<(u64, T)>, Error> {
+    pub async fn read_state<T: DeserializeOwned>(&self) -> Result<Option<(u64, T)>, Error> {
         for _ in 0..MAX_ATTEMPTS {
             let entries = self.blobs.list(STATES, None, usize::MAX).await?;
             let last = entries
@@ -90,11 +92,7 @@ impl Records {
 
     /// Stores the autoscaler's next state, whose number is one above that of the last state. Returns `false` if the
     /// number is already taken.
-    pub async fn create_scaling_state<T: Serialize>(
-        &self,
-        number: u64,
-        state: &T,
-    ) -> Result<bool, Error> {
+    pub async fn create_state<T: Serialize>(&self, number: u64, state: &T) -> Result<bool, Error> {
         if !self.blobs.create_json(&state_key(number), state).await? {
             return Ok(false);
         }
@@ -106,7 +104,7 @@ impl Records {
     }
 
     /// Asks the autoscaler, if there has ever been one, to erase the history of the rules in a tenant's namespace.
-    pub async fn add_scaling_erasure(&self, namespace: &str) -> Result<(), Error> {
+    pub async fn add_erasure(&self, namespace: &str) -> Result<(), Error> {
         if self.blobs.list(STATES, None, 1).await?.is_empty() {
             return Ok(());
         }
@@ -120,7 +118,7 @@ impl Records {
     }
 
     /// Returns these namespaces, with the times of the requests.
-    pub async fn list_scaling_erasures(&self) -> Result<Vec<(String, Timestamp)>, Error> {
+    pub async fn list_erasures(&self) -> Result<Vec<(String, Timestamp)>, Error> {
         let entries = self.blobs.list(ERASURES, None, usize::MAX).await?;
         Ok(entries
             .into_iter()
@@ -129,7 +127,7 @@ impl Records {
     }
 
     /// Records that the history of a namespace is erased. First deletes the old states that crashes have left.
-    pub async fn delete_scaling_erasure(&self, namespace: &str) -> Result<(), Error> {
+    pub async fn delete_erasure(&self, namespace: &str) -> Result<(), Error> {
         let states = self.blobs.list(STATES, None, usize::MAX).await?;
         let old = states
             .into_iter()

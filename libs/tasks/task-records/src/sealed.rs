@@ -12,8 +12,7 @@ use serde::{
 use task_model::{Revision, TaskKey};
 use tls::SealingKey;
 
-use crate::Records;
-use crate::keys;
+use crate::{keys, task_keys::RecordEncryption};
 
 /// Beginning of every [`SealedRecord`], and of no other record.
 pub(crate) const SEALED_START: &[u8] = br#"{"sealed":"#;
@@ -27,7 +26,7 @@ pub(crate) struct SealedRecord<T> {
     hidden: T,
 }
 
-impl Records {
+impl RecordEncryption {
     /// Creates a record, encrypted if it differs from its `hidden` form. Returns `false` if there is another one.
     pub(crate) async fn create_sealed<T: Serialize + PartialEq>(
         &self,

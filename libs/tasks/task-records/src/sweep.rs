@@ -7,19 +7,23 @@ use jiff::{SignedDuration, Timestamp};
 use task_model::{Action, Revision, TaskId, TaskKey, TaskName, TenantName};
 
 use crate::{
-    ExistingRecords, Records, keys, skip_invalid,
-    tasks::{self, ABANDONED_AFTER, MAX_KEYS_PER_LIST},
+    ExistingRecords, Records,
+    idempotency::IDEMPOTENCY_KEY_LIFETIME,
+    keys,
+    listing::{MAX_KEYS_PER_LIST, skip_invalid},
+    tasks::{self, ABANDONED_AFTER},
 };
 
 /// Age after which claims of names are no longer checked. Claims are checked between the ages of 7 and 9 days, because
 /// checking every claim in every sweep would cost too many reads in large tenants. Even if no sweep checks a claim,
 /// another task can take over the name.
 const MAX_CHECKED_CLAIM_AGE: SignedDuration = SignedDuration::from_hours(9 * 24);
-/// Age after which an idempotency key can be used for another request. The next sweep deletes its record.
-pub const IDEMPOTENCY_KEY_LIFETIME: SignedDuration = SignedDuration::from_hours(24);
 
 /// Time for which the marker of a purged task stays. Longer than any message waits.
 const PURGE_MARKER_LIFETIME: SignedDuration = SignedDuration::from_hours(8 * 24);
+
+/// Time within which a request that has stored secrets also stores its command.
+const REQUEST_TIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// Limits beyond which a sweep reports tasks.
 #[derive(Debug, Clone, Copy, Default)]
@@ -51,71 +55,108 @@ pub struct SweepReport {
     pub long_histories: Vec<TaskKey>,
 }
 
-impl Records {
-    /// Deletes, as of `now`:
-    /// - tasks whose commands have no other records (report, rendering, note or outcome) and are all older than 7 days.
-    ///   No service has stored a result for them in this time.
-    /// - the last command of any other task, if this command has no other records and is older than 7 days, because the
-    ///   task would stay `PENDING`. Such a command is kept if it deletes the task, because objects may still exist.
-    /// - idempotency keys older than 24 h
-    /// - secrets, keys, checks of repositories and announced states of tasks that do not exist
-    ///
-    /// Also frees the names of tasks that do not exist. Other commands whose messages are probably lost are only
-    /// reported. Tasks that were processed are kept, however long they run. Tasks and names with invalid records are
-    /// kept too. Only one sweep may run at a time, under a lease.
-    ///
-    /// If the store fails in the middle, logs the error and returns the report so far, because the caller has to act on
-    /// the deletions in it. The next sweep continues.
-    pub async fn sweep(&self, now: Timestamp) -> Result<SweepReport, Error> {
-        self.sweep_with_limits(now, SweepLimits::default()).await
+/// Deletes, as of `now`:
+/// - tasks whose commands have no other records (report, rendering, note or outcome) and are all older than 7 days.
+///   No service has stored a result for them in this time.
+/// - the last command of any other task, if this command has no other records and is older than 7 days, because the
+///   task would stay `PENDING`. Such a command is kept if it deletes the task, because objects may still exist.
+/// - idempotency keys older than 24 h
+/// - secrets, keys, checks of repositories and announced states of tasks that do not exist
+///
+/// Also frees the names of tasks that do not exist. Other commands whose messages are probably lost are only
+/// reported. Tasks that were processed are kept, however long they run. Tasks and names with invalid records are
+/// kept too. Only one sweep may run at a time, under a lease.
+///
+/// If the store fails in the middle, logs the error and returns the report so far, because the caller has to act on
+/// the deletions in it. The next sweep continues.
+pub async fn sweep(records: &Records, now: Timestamp) -> Result<SweepReport, Error> {
+    sweep_with_limits(records, now, SweepLimits::default()).await
+}
+
+/// Like [`sweep()`], and reports the tasks that are beyond these limits.
+pub async fn sweep_with_limits(
+    records: &Records,
+    now: Timestamp,
+    limits: SweepLimits,
+) -> Result<SweepReport, Error> {
+    let mut report = SweepReport::default();
+    let mut purged = records.purges().list_purged().await?;
+    for tenant in records.list_tenants_with_task_records().await? {
+        let mut sweep = Sweep {
+            records,
+            tenant,
+            now,
+            limits,
+            purged: &mut purged,
+            report: &mut report,
+        };
+        if let Err(error) = sweep.run().await {
+            tracing::warn!(%error, "sweep interrupted; the next one continues");
+            purged.clear();
+            break;
+        }
     }
 
-    /// Like [`Self::sweep`], and reports the tasks that are beyond these limits.
-    pub async fn sweep_with_limits(
-        &self,
-        now: Timestamp,
-        limits: SweepLimits,
-    ) -> Result<SweepReport, Error> {
-        let mut report = SweepReport::default();
-        let mut purged = self.list_purged().await?;
-        for tenant in self.list_tenants_with_task_records().await? {
-            let mut sweep = Sweep {
-                records: self,
-                tenant,
-                now,
-                limits,
-                purged: &mut purged,
-                report: &mut report,
+    let expired = purged
+        .into_iter()
+        .filter(|(_, marked)| is_older(now, *marked, PURGE_MARKER_LIFETIME));
+    if let Err(error) = records
+        .purges()
+        .unmark_purged(expired.map(|(id, _)| id))
+        .await
+    {
+        tracing::warn!(%error, "could not delete the markers of purged tasks; the next sweep tries again");
+    }
+    if let Err(error) = records.deletions().sweep_deletions(now).await {
+        tracing::warn!(%error, "could not shorten the index of deletions; the next sweep tries again");
+    }
+
+    for prefix in [
+        keys::SECRETS,
+        keys::TASK_KEYS,
+        keys::FOLLOWS,
+        keys::ANNOUNCED_TASKS,
+    ] {
+        if let Err(error) = sweep_secrets(records, prefix, now).await {
+            tracing::warn!(%error, "could not look for abandoned secrets; the next sweep tries again");
+        }
+    }
+    Ok(report)
+}
+
+/// Deletes the records under `prefix` whose task was never stored, or was deleted meanwhile.
+async fn sweep_secrets(records: &Records, prefix: &str, now: Timestamp) -> Result<(), Error> {
+    let mut after = None;
+    loop {
+        let page = records
+            .blobs
+            .list(prefix, after.as_deref(), MAX_KEYS_PER_LIST)
+            .await?;
+        let old = page
+            .iter()
+            .filter(|entry| now.duration_since(entry.modified) > REQUEST_TIME);
+        for entry in old {
+            let Some(key) = parse_secrets_key(&entry.key) else {
+                continue;
             };
-            if let Err(error) = sweep.run().await {
-                tracing::warn!(%error, "sweep interrupted; the next one continues");
-                purged.clear();
-                break;
+            if skip_invalid(records.is_gone(&key).await)? == Some(true) {
+                records.blobs.delete(&entry.key).await?;
             }
         }
 
-        let expired = purged
-            .into_iter()
-            .filter(|(_, marked)| is_older(now, *marked, PURGE_MARKER_LIFETIME));
-        if let Err(error) = self.unmark_purged(expired.map(|(id, _)| id)).await {
-            tracing::warn!(%error, "could not delete the markers of purged tasks; the next sweep tries again");
+        if page.len() < MAX_KEYS_PER_LIST {
+            return Ok(());
         }
-        if let Err(error) = self.sweep_deletions(now).await {
-            tracing::warn!(%error, "could not shorten the index of deletions; the next sweep tries again");
-        }
-
-        for prefix in [
-            keys::SECRETS,
-            keys::TASK_KEYS,
-            keys::FOLLOWS,
-            keys::ANNOUNCED_TASKS,
-        ] {
-            if let Err(error) = self.sweep_secrets(prefix, now).await {
-                tracing::warn!(%error, "could not look for abandoned secrets; the next sweep tries again");
-            }
-        }
-        Ok(report)
+        after = page.into_iter().next_back().map(|last| last.key);
     }
+}
+
+fn parse_secrets_key(key: &str) -> Option<TaskKey> {
+    let mut parts = key.split('/').skip(1);
+    Some(TaskKey {
+        tenant: parts.next()?.parse().ok()?,
+        id: parts.next()?.parse().ok()?,
+    })
 }
 
 struct Sweep<'a> {
@@ -299,7 +340,7 @@ impl Sweep<'_> {
             .await?
             .map(|command| command.name);
 
-        self.records.note_deletion(key.id).await?;
+        self.records.deletions().note_deletion(key.id).await?;
         for revision in existing.keys().rev() {
             self.records
                 .blobs
@@ -316,7 +357,11 @@ impl Sweep<'_> {
     }
 
     async fn release_name(&mut self, name: &TaskName, id: TaskId) -> Result<(), Error> {
-        let released = self.records.release_name(&self.tenant, name, id).await?;
+        let released = self
+            .records
+            .names()
+            .release_name(&self.tenant, name, id)
+            .await?;
         self.report.names += u64::from(released);
         Ok(())
     }
@@ -334,7 +379,8 @@ impl Sweep<'_> {
                 // A request may have used the expired key again since the list was read.
                 if !self
                     .records
-                    .is_idempotency_key_valid(&entry.key, now)
+                    .idempotency()
+                    .is_key_valid(&entry.key, now)
                     .await?
                 {
                     self.records.blobs.delete(&entry.key).await?;
@@ -378,6 +424,7 @@ impl Sweep<'_> {
 
         let last = self
             .records
+            .names()
             .read_last_name_claim(&self.tenant, &name)
             .await?;
         let Some(id) = last

@@ -3,14 +3,15 @@
 //! A task has further keys only if the setting of the first was lost. So the task still accepts new revisions, and the
 //! old ones open again if the setting is found.
 
-use blobs::Error;
+use std::sync::Arc;
+
+use blobs::{Blobs, Error};
 use task_model::TaskKey;
 use tls::{SealingKey, generate_secret};
 
 use crate::{
-    Records,
     keys::{RECEIVER_SECRETS, TASK_KEYS},
-    skip_invalid,
+    listing::skip_invalid,
 };
 
 /// Shortest entry of `secrets_key`. Anybody with a backup could try shorter ones.
@@ -78,7 +79,7 @@ impl WrappingKeys {
     }
 }
 
-/// Result of [`Records::rewrap_task_keys`].
+/// Result of [`RecordEncryption::rewrap_task_keys`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RewrapReport {
     /// Keys that another entry than the first had wrapped.
@@ -91,7 +92,13 @@ fn keys_prefix(task: &TaskKey) -> String {
     format!("{TASK_KEYS}{}/{}/", task.tenant, task.id)
 }
 
-impl Records {
+/// Keys of tasks, and the encryption of records with them.
+pub struct RecordEncryption {
+    pub(crate) blobs: Arc<dyn Blobs>,
+    pub(crate) wrapping_keys: Arc<WrappingKeys>,
+}
+
+impl RecordEncryption {
     /// Returns true if the setting `secrets_key` is there. Without it, Secrets and receivers are refused.
     pub fn encrypts_secrets(&self) -> bool {
         !self.wrapping_keys.0.is_empty()

@@ -10,10 +10,7 @@ use task_model::{
     record::ValidationReport,
 };
 
-use crate::{Records, keys};
-
-/// Maximum number of keys per list call. S3 returns no more.
-pub(crate) const MAX_KEYS_PER_LIST: usize = 1_000;
+use crate::{Records, keys, listing::MAX_KEYS_PER_LIST};
 
 /// Time without a new record after which the messages of an unfinished command are probably lost.
 pub const LOST_AFTER: SignedDuration = SignedDuration::from_mins(10);
@@ -175,17 +172,18 @@ impl Records {
     ) -> Result<bool, Error> {
         self.note_new_command();
         if command.action == Action::Delete {
-            self.note_deletion(command.task).await?;
+            self.deletions().note_deletion(command.task).await?;
         }
 
         let key = command.key();
-        self.create_sealed(
-            &key,
-            &keys::record_key(&key, command.revision, keys::COMMAND),
-            command,
-            hidden,
-        )
-        .await
+        self.encryption()
+            .create_sealed(
+                &key,
+                &keys::record_key(&key, command.revision, keys::COMMAND),
+                command,
+                hidden,
+            )
+            .await
     }
 
     /// Returns a command of a task.
@@ -194,7 +192,8 @@ impl Records {
         key: &TaskKey,
         revision: Revision,
     ) -> Result<Option<Command>, Error> {
-        self.read_sealed(key, &keys::record_key(key, revision, keys::COMMAND))
+        self.encryption()
+            .read_sealed(key, &keys::record_key(key, revision, keys::COMMAND))
             .await
     }
 
@@ -252,13 +251,14 @@ impl Records {
         rendered: &Rendered,
         hidden: &Rendered,
     ) -> Result<bool, Error> {
-        self.create_sealed(
-            key,
-            &keys::record_key(key, revision, keys::RENDERED),
-            rendered,
-            hidden,
-        )
-        .await
+        self.encryption()
+            .create_sealed(
+                key,
+                &keys::record_key(key, revision, keys::RENDERED),
+                rendered,
+                hidden,
+            )
+            .await
     }
 
     /// Returns the rendered objects of a revision.
@@ -267,7 +267,8 @@ impl Records {
         key: &TaskKey,
         revision: Revision,
     ) -> Result<Option<Rendered>, Error> {
-        self.read_sealed(key, &keys::record_key(key, revision, keys::RENDERED))
+        self.encryption()
+            .read_sealed(key, &keys::record_key(key, revision, keys::RENDERED))
             .await
     }
 
@@ -414,5 +415,48 @@ impl Records {
             }
         }
         Ok(tenants)
+    }
+
+    /// Returns true if a task has no records, or its last command deletes it.
+    pub(crate) async fn is_gone(&self, key: &TaskKey) -> Result<bool, Error> {
+        let Some(last) = self
+            .list_existing_records(key)
+            .await?
+            .into_keys()
+            .next_back()
+        else {
+            return Ok(true);
+        };
+        Ok(self
+            .read_command(key, last)
+            .await?
+            .is_some_and(|command| command.action == Action::Delete))
+    }
+
+    /// Deletes the selected revisions of a task. The commands go first, because one without other records would count as
+    /// unprocessed.
+    pub async fn delete_revisions(
+        &self,
+        key: &TaskKey,
+        is_selected: impl Fn(Revision) -> bool,
+    ) -> Result<(), Error> {
+        let mut commands = Vec::new();
+        let mut others = Vec::new();
+        for entry in self
+            .blobs
+            .list(&keys::task_prefix(key), None, usize::MAX)
+            .await?
+        {
+            match keys::parse_record_key(&entry.key) {
+                Some((_, revision, keys::COMMAND)) if is_selected(revision) => {
+                    commands.push(entry.key)
+                }
+                Some((_, revision, _)) if is_selected(revision) => others.push(entry.key),
+                _ => {}
+            }
+        }
+
+        self.blobs.delete_all(commands).await?;
+        self.blobs.delete_all(others).await
     }
 }

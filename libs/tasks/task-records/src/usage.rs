@@ -4,20 +4,22 @@
 //! pod counts twice, whatever restarts and however many replicas watch it. One further record per day and process says
 //! until when the running pods of all tenants were seen, so that their pages need not be written again.
 
-use std::collections::{HashMap, hash_map::Entry};
+use std::{
+    collections::{BTreeSet, HashMap, hash_map::Entry},
+    sync::Arc,
+};
 
-use blobs::Error;
+use blobs::{Blobs, Error};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use serde::{Deserialize, Serialize};
 use task_model::{Revision, TaskId, TaskName, TenantName, api::Reserved};
 
 use crate::{
-    Records,
-    access::CONCURRENT_READS,
     keys::{USAGE, USAGE_DELETION},
-    skip_invalid,
-    tasks::MAX_KEYS_PER_LIST,
+    listing::{
+        CONCURRENT_READS, MAX_KEYS_PER_LIST, list_with_tenant, read_all_under, skip_invalid,
+    },
 };
 
 /// Prefix of the times until which pods were seen running.
@@ -70,7 +72,12 @@ pub struct PodUsage {
     pub end: PodEnd,
 }
 
-impl Records {
+/// Usage of pods.
+pub struct UsageRecords {
+    pub(crate) blobs: Arc<dyn Blobs>,
+}
+
+impl UsageRecords {
     /// Writes a page, or replaces it. Its name must be unique to this process.
     pub async fn put_usage(
         &self,
@@ -164,9 +171,8 @@ impl Records {
         day: Date,
         by_uid: &mut HashMap<String, PodUsage>,
     ) -> Result<(), Error> {
-        let seen: Vec<HashMap<String, Timestamp>> = self
-            .read_all_under(&format!("{RUNNING_PODS}{day}/"))
-            .await?;
+        let seen: Vec<HashMap<String, Timestamp>> =
+            read_all_under(&self.blobs, &format!("{RUNNING_PODS}{day}/")).await?;
         for (uid, until) in seen.into_iter().flatten() {
             if let Some(pod) = by_uid.get_mut(&uid)
                 && pod.end == PodEnd::Open
@@ -175,6 +181,16 @@ impl Records {
             }
         }
         Ok(())
+    }
+
+    /// Returns the number of days on which a tenant has usage.
+    pub async fn count_usage_days(&self, tenant: &TenantName) -> Result<usize, Error> {
+        let pages = list_with_tenant(&self.blobs, keys::USAGE, tenant).await?;
+        Ok(pages
+            .iter()
+            .filter_map(|key| key.split('/').nth(1))
+            .collect::<BTreeSet<_>>()
+            .len())
     }
 }
 

@@ -33,7 +33,8 @@ impl Controller {
             .dependencies
             .context
             .records
-            .list_scaling_erasures()
+            .scaling()
+            .list_erasures()
             .await?
         {
             if let Err(error) = self.erase_namespace(&namespace).await {
@@ -90,7 +91,8 @@ impl Controller {
         self.dependencies
             .context
             .records
-            .delete_scaling_erasure(namespace)
+            .scaling()
+            .delete_erasure(namespace)
             .await
     }
 }

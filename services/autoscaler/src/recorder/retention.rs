@@ -22,8 +22,8 @@ impl Retention {
         records: &Records,
         now: Timestamp,
     ) -> Result<(), blobs::Error> {
-        for block in self.find_outdated(&records.list_recordings().await?, now) {
-            records.delete_recording(block).await?;
+        for block in self.find_outdated(&records.scaling().list_recordings().await?, now) {
+            records.scaling().delete_recording(block).await?;
         }
         Ok(())
     }

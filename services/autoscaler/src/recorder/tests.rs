@@ -91,8 +91,12 @@ async fn recent_decisions_of_all_replicas_stay_in_memory() {
     previous.store_current_block().await.expect("stored");
     leader.add_decision(decision("gateway", minutes_ago(5), 6, 8));
     leader.read_earlier_leaders().await.expect("read");
-    for block in records.list_recordings().await.expect("a list") {
-        records.delete_recording(block).await.expect("deleted");
+    for block in records.scaling().list_recordings().await.expect("a list") {
+        records
+            .scaling()
+            .delete_recording(block)
+            .await
+            .expect("deleted");
     }
     assert_eq!(recent_replicas(&leader).await, [8, 4]);
     // The previous leader stores its last decisions late.

@@ -100,7 +100,12 @@ async fn read_max_replicas(
     context: &RecordsContext,
     namespace: &str,
 ) -> Result<Option<u32>, blobs::Error> {
-    let Some(name) = context.records.find_namespace_holder(namespace).await? else {
+    let Some(name) = context
+        .records
+        .namespaces()
+        .find_namespace_holder(namespace)
+        .await?
+    else {
         return Ok(None);
     };
     Ok(context

@@ -27,8 +27,20 @@ async fn a_tenant_pauses_its_own_rules_and_only_sees_those_of_the_administrator(
         None,
         String::new(),
     );
-    world.context.records.put_tenant(&tenant).await.unwrap();
-    world.context.records.put_token(&token).await.unwrap();
+    world
+        .context
+        .records
+        .access()
+        .put_tenant(&tenant)
+        .await
+        .unwrap();
+    world
+        .context
+        .records
+        .access()
+        .put_token(&token)
+        .await
+        .unwrap();
     let replica = world.start().await;
     replica
         .await_json("/scaling", "both rules", |all| all["rules"][1].is_object())

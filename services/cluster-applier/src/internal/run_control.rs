@@ -68,7 +68,12 @@ pub(super) async fn store_secrets(
         names: values.into_keys().collect(),
         sealed: api.servers.seal(&key, json),
     };
-    Ok(api.context.records.put_secrets(&key, &secrets).await?)
+    Ok(api
+        .context
+        .records
+        .secrets()
+        .put_secrets(&key, &secrets)
+        .await?)
 }
 
 /// Asks for the end of a start.

@@ -23,7 +23,7 @@ pub(super) async fn continue_deletion(
 ) -> Result<Event, WorkError> {
     let records = &task.context.records;
     if is_first_step {
-        records.delete_secrets(task.key).await?;
+        records.secrets().delete_secrets(task.key).await?;
     }
 
     let mut claims = BTreeSet::new();
@@ -38,9 +38,9 @@ pub(super) async fn continue_deletion(
     match delete_objects(task, &inventory, &mut claims).await? {
         Deletion::Pending { problems, objects } => Ok(Event::Remaining(problems, objects)),
         Deletion::Done { kept } => {
-            records.delete_log_excerpts(task.key).await?;
-            records.delete_task_keys(task.key).await?;
-            records.delete_follow(task.key).await?;
+            records.log_excerpts().delete(task.key).await?;
+            records.encryption().delete_task_keys(task.key).await?;
+            records.follows().delete_follow(task.key).await?;
 
             let gone = claims.iter().filter(|claim| !kept.contains(claim));
             let mut warnings: Vec<_> = gone.map(describe_deleted_claim).collect();

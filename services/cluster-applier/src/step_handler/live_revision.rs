@@ -140,7 +140,7 @@ impl StepHandler {
             return Ok(());
         }
 
-        self.context.records.delete_log_excerpts(key).await?;
+        self.context.records.log_excerpts().delete(key).await?;
 
         if !history.needed_servers_below(Revision::MAX).await? {
             return Ok(());

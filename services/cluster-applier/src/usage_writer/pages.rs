@@ -184,7 +184,10 @@ impl UsagePages {
             .get_or_insert_with(Uuid::now_v7)
             .simple()
             .to_string();
-        records.put_running_pods(today, &writer, &times).await?;
+        records
+            .usage()
+            .put_running_pods(today, &writer, &times)
+            .await?;
         for page in self.pages.values_mut() {
             page.written = now;
         }
@@ -201,6 +204,7 @@ impl Page {
     ) -> Result<(), blobs::Error> {
         let pods: Vec<&PodUsage> = self.pods.values().collect();
         records
+            .usage()
             .put_usage(day, tenant, &self.name.simple().to_string(), &pods)
             .await
     }

@@ -21,7 +21,8 @@ async fn the_last_lines_are_in_no_outcome_and_are_deleted_with_the_task() {
         world
             .context
             .records
-            .read_log_excerpts(&world.key)
+            .log_excerpts()
+            .read(&world.key)
             .await
             .unwrap()
             .excerpts

@@ -398,7 +398,8 @@ async fn a_second_tenant_gets_the_only_key_of_the_storage_only_if_tenants_trust_
             world
                 .context
                 .records
-                .claim_shared_storage(&first)
+                .shared_storage()
+                .claim(&first)
                 .await
                 .unwrap()
         );

@@ -63,7 +63,8 @@ pub async fn read_audit_log(
         service
             .context
             .records
-            .read_audit_log(cursor.as_deref(), limit)
+            .audit_log()
+            .read_page(cursor.as_deref(), limit)
             .await?,
     ))
 }

@@ -22,7 +22,13 @@ impl EntrypointService {
             });
         }
 
-        let before = match self.context.records.read_tenant(&tenant.name).await {
+        let before = match self
+            .context
+            .records
+            .access()
+            .read_tenant(&tenant.name)
+            .await
+        {
             // An administrator replaces the invalid record.
             Err(blobs::Error::Corrupt { .. }) => None,
             before => before?,

@@ -60,7 +60,7 @@ impl EntrypointService {
         }
 
         self.claim_namespaces(tenant).await?;
-        self.context.records.put_tenant(tenant).await?;
+        self.context.records.access().put_tenant(tenant).await?;
         self.verify_claims(tenant).await?;
 
         self.adopt_remains(&tenant.name).await?;
@@ -84,11 +84,11 @@ impl EntrypointService {
     ) -> Result<(), HttpError> {
         let records = &self.context.records;
         let (deleted, remains, kept, tokens, histories) = tokio::try_join!(
-            records.read_deleted_tenant(name),
+            records.deleted_tenants().read(name),
             self.count_remains(name),
-            records.list_kept_objects(name),
-            records.list_tokens_of(name),
-            records.list_version_histories(name)
+            records.deleted_tenants().list_kept_objects(name),
+            records.access().list_tokens_of(name),
+            records.version_histories().list(name)
         )?;
 
         // Checked after the lists were read: if another request has just created the tenant, they may contain its own
@@ -112,7 +112,7 @@ impl EntrypointService {
                 return Err(name_used_error(name));
             }
             // `versions` deletes them only if it runs while the tenant does not exist.
-            records.delete_version_histories(histories).await?;
+            records.version_histories().delete(histories).await?;
         }
 
         Ok(self.delete_tokens(&tokens).await?)
@@ -120,7 +120,11 @@ impl EntrypointService {
 
     async fn delete_tokens(&self, tokens: &[Token]) -> Result<(), blobs::Error> {
         for token in tokens {
-            self.context.records.revoke_token(&token.id).await?;
+            self.context
+                .records
+                .access()
+                .revoke_token(&token.id)
+                .await?;
         }
         Ok(())
     }
@@ -131,14 +135,22 @@ impl EntrypointService {
         name: &TenantName,
         namespaces: &[String],
     ) -> Result<(), HttpError> {
-        self.delete_tokens(&self.context.records.list_tokens_of(name).await?)
+        self.delete_tokens(&self.context.records.access().list_tokens_of(name).await?)
             .await?;
-        self.context.records.delete_receivers(name).await?;
+        self.context
+            .records
+            .receivers()
+            .delete_receivers(name)
+            .await?;
         for namespace in namespaces {
-            self.context.records.add_scaling_erasure(namespace).await?;
+            self.context
+                .records
+                .scaling()
+                .add_erasure(namespace)
+                .await?;
         }
 
-        self.context.records.delete_tenant(name).await?;
+        self.context.records.access().delete_tenant(name).await?;
         self.release_namespaces(name, namespaces.iter()).await
     }
 
@@ -149,10 +161,10 @@ impl EntrypointService {
         name: &TenantName,
     ) -> Result<Option<Vec<String>>, blobs::Error> {
         let records = &self.context.records;
-        match records.read_tenant(name).await {
-            Err(blobs::Error::Corrupt { .. }) => {
-                Ok(Some(records.list_claimed_namespaces(name).await?))
-            }
+        match records.access().read_tenant(name).await {
+            Err(blobs::Error::Corrupt { .. }) => Ok(Some(
+                records.namespaces().list_claimed_namespaces(name).await?,
+            )),
             tenant => Ok(tenant?.map(|tenant| tenant.namespaces)),
         }
     }
@@ -165,6 +177,7 @@ impl EntrypointService {
         let mut claimed = Vec::new();
         for namespace in &tenant.namespaces {
             let refusal = match records
+                .namespaces()
                 .claim_namespace(namespace, &tenant.name, Timestamp::now())
                 .await
             {
@@ -191,11 +204,12 @@ impl EntrypointService {
     async fn check_other_tenants(&self, tenant: &Tenant) -> Result<(), Refusal> {
         let records = &self.context.records;
         let names = records
+            .access()
             .list_tenant_changes()
             .await?
             .into_iter()
             .map(|(name, _)| name);
-        let valid = records.list_tenants().await?;
+        let valid = records.access().list_tenants().await?;
         let mut others = valid.iter().filter(|other| other.name != tenant.name);
         let shared =
             others.find_map(|t| Some((t, tenant.namespaces.iter().find(|n| t.owns_namespace(n))?)));
@@ -232,6 +246,7 @@ impl EntrypointService {
             let holder = self
                 .context
                 .records
+                .namespaces()
                 .find_namespace_holder(namespace)
                 .await?;
             if owned.is_empty() && holder.as_ref() != Some(&tenant.name) {
@@ -255,9 +270,9 @@ impl EntrypointService {
                     stored.namespaces.retain(|n| *n != namespace);
                     lost = Some(error);
                     if stored.namespaces.is_empty() {
-                        records.delete_tenant(&stored.name).await?;
+                        records.access().delete_tenant(&stored.name).await?;
                     } else {
-                        records.put_tenant(&stored).await?;
+                        records.access().put_tenant(&stored).await?;
                     }
                 }
             }
@@ -274,6 +289,7 @@ impl EntrypointService {
         for namespace in namespaces {
             self.context
                 .records
+                .namespaces()
                 .release_namespace(namespace, tenant)
                 .await?;
         }

@@ -53,14 +53,15 @@ pub async fn list_remains(
     if deleted {
         service.retire_missing_tenants().await?;
         records
-            .read_deleted_tenant(&name)
+            .deleted_tenants()
+            .read(&name)
             .await?
             .ok_or_else(|| tenant_not_found(&name))?;
     } else {
         kept = service.search_kept_objects(&name).await?;
     }
 
-    kept.extend(records.list_kept_objects(&name).await?);
+    kept.extend(records.deleted_tenants().list_kept_objects(&name).await?);
     let objects = service.describe_left_objects(&name, kept).await?;
     Ok(Json(TenantRemains {
         deleted,
@@ -79,9 +80,9 @@ impl EntrypointService {
         let (catalog, tasks, usage_days, versions, receivers) = tokio::try_join!(
             self.catalog.read(),
             records.list_tasks(name, None, usize::MAX),
-            records.count_usage_days(name),
-            records.list_version_histories(name),
-            records.list_receivers(name)
+            records.usage().count_usage_days(name),
+            records.version_histories().list(name),
+            records.receivers().list_receivers(name)
         )?;
 
         Ok(TenantRemains {
@@ -167,7 +168,7 @@ impl EntrypointService {
         tenant: &TenantName,
         mut kept: Vec<KeptObjects>,
     ) -> Result<Vec<KeptObjects>, blobs::Error> {
-        let mut others = self.context.records.list_tenants().await?;
+        let mut others = self.context.records.access().list_tenants().await?;
         others.retain(|other| other.name != *tenant);
 
         let handed_over = kept.iter().filter(|one| one.is_handed_over);
@@ -218,11 +219,11 @@ impl EntrypointService {
         }
         self.set_orphaned(name, true).await?;
 
-        if records.read_deleted_tenant(name).await?.is_none() {
+        if records.deleted_tenants().read(name).await?.is_none() {
             for kept in self.search_kept_objects(name).await? {
-                records.put_kept_objects(&kept).await?;
+                records.deleted_tenants().put_kept_objects(&kept).await?;
             }
-            records.create_deleted_tenant(name).await?;
+            records.deleted_tenants().create(name).await?;
         }
 
         // An administrator may have created it again meanwhile.
@@ -236,7 +237,7 @@ impl EntrypointService {
     pub async fn retire_missing_tenants(&self) -> Result<(), HttpError> {
         let records = &self.context.records;
         let mut names = BTreeSet::from_iter(records.list_tenants_with_task_records().await?);
-        for retired in records.list_deleted_tenants().await? {
+        for retired in records.deleted_tenants().list().await? {
             names.remove(&retired.name);
         }
 
@@ -261,7 +262,7 @@ impl EntrypointService {
     /// Gives a tenant what a deleted one of its name has left. Its contests stay closed.
     pub(super) async fn adopt_remains(&self, name: &TenantName) -> Result<(), blobs::Error> {
         self.set_orphaned(name, false).await?;
-        self.context.records.forget_deleted_tenant(name).await
+        self.context.records.deleted_tenants().forget(name).await
     }
 
     async fn set_orphaned(
@@ -330,8 +331,11 @@ impl EntrypointService {
         before: &[String],
     ) -> Result<(), HttpError> {
         let records = &self.context.records;
-        for deleted in records.list_deleted_tenants().await? {
-            let mut kept = records.list_kept_objects(&deleted.name).await?;
+        for deleted in records.deleted_tenants().list().await? {
+            let mut kept = records
+                .deleted_tenants()
+                .list_kept_objects(&deleted.name)
+                .await?;
             for one in &mut kept {
                 one.objects.retain(|object| {
                     tenant.namespaces.contains(&object.namespace)

@@ -77,20 +77,23 @@ pub async fn purge_tenant(
         ));
     }
 
-    if records.read_deleted_tenant(&name).await?.is_none() {
+    if records.deleted_tenants().read(&name).await?.is_none() {
         service.retire_missing_tenants().await?;
     }
     let deleted = records
-        .read_deleted_tenant(&name)
+        .deleted_tenants()
+        .read(&name)
         .await?
         .ok_or_else(|| tenant_not_found(&name))?;
 
     if !deleted.is_purging {
         records
-            .add_audit_entry(&caller.describe_change("tenant.purged", name.as_str(), ""))
+            .audit_log()
+            .add_entry(&caller.describe_change("tenant.purged", name.as_str(), ""))
             .await?;
         records
-            .put_deleted_tenant(&DeletedTenant {
+            .deleted_tenants()
+            .put(&DeletedTenant {
                 is_purging: true,
                 ..deleted
             })
@@ -135,7 +138,7 @@ impl EntrypointService {
         let Some(started) = watch.begin_read().await? else {
             return Ok(());
         };
-        let mut purging = self.context.records.list_deleted_tenants().await?;
+        let mut purging = self.context.records.deleted_tenants().list().await?;
         purging.retain(|tenant| tenant.is_purging);
         if purging.is_empty() {
             watch.complete_read(started);
@@ -159,7 +162,8 @@ impl EntrypointService {
         Ok(self
             .context
             .records
-            .read_deleted_tenant(name)
+            .deleted_tenants()
+            .read(name)
             .await?
             .filter(|deleted| deleted.is_purging))
     }
@@ -184,7 +188,7 @@ impl EntrypointService {
         if had_contests && self.catalog.read().await?.has_erasures() {
             return Ok(Some("tally to erase its contests".to_owned()));
         }
-        let erasures = self.context.records.list_scaling_erasures().await?;
+        let erasures = self.context.records.scaling().list_erasures().await?;
         if erasures
             .iter()
             .any(|(_, asked)| Timestamp::now() < *asked + AUTOSCALER_TIME)
@@ -198,8 +202,8 @@ impl EntrypointService {
             .await?;
         if self.read_purging(name).await?.is_some() {
             self.delete_uploads(name).await?;
-            self.context.records.erase_tenant(name).await?;
-            self.context.records.forget_deleted_tenant(name).await?;
+            task_records::erase_tenant(&self.context.records, name).await?;
+            self.context.records.deleted_tenants().forget(name).await?;
         }
         Ok(None)
     }
@@ -211,7 +215,7 @@ impl EntrypointService {
             && self.read_purging(&name).await?.is_some()
         {
             if !std::mem::replace(&mut deleted.had_contests, true) {
-                self.context.records.put_deleted_tenant(&deleted).await?;
+                self.context.records.deleted_tenants().put(&deleted).await?;
             }
 
             let id = self
@@ -270,7 +274,12 @@ impl EntrypointService {
 
     /// Returns an object that still exists.
     async fn delete_kept_objects(&self, tenant: &TenantName) -> Result<Option<String>, HttpError> {
-        let kept = self.context.records.list_kept_objects(tenant).await?;
+        let kept = self
+            .context
+            .records
+            .deleted_tenants()
+            .list_kept_objects(tenant)
+            .await?;
         let mut existing = None;
         for kept in self
             .drop_inherited(tenant, kept)
@@ -287,7 +296,8 @@ impl EntrypointService {
                 {
                     self.context
                         .records
-                        .add_scaling_erasure(&one.object.namespace)
+                        .scaling()
+                        .add_erasure(&one.object.namespace)
                         .await?;
                 }
                 existing = existing.or(left.into_iter().find(|one| one.state == LeftState::Kept));

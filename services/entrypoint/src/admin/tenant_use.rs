@@ -35,6 +35,7 @@ pub async fn read_use(
     let tenant = service
         .context
         .records
+        .access()
         .read_tenant(&name)
         .await?
         .ok_or_else(|| tenant_not_found(&name))?;

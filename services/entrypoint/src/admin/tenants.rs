@@ -56,7 +56,7 @@ pub async fn list_tenants(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<Vec<Tenant>>, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    Ok(Json(service.context.records.list_tenants().await?))
+    Ok(Json(service.context.records.access().list_tenants().await?))
 }
 
 /// Get a tenant
@@ -80,6 +80,7 @@ pub async fn get_tenant(
     service
         .context
         .records
+        .access()
         .read_tenant(&name)
         .await?
         .map(Json)
@@ -125,7 +126,7 @@ pub async fn put_tenant(
     let tenant = service.complete_extra_kinds(tenant).await?;
     let records = &service.context.records;
     // An invalid record may be replaced.
-    let before = records.read_tenant(&name).await.ok().flatten();
+    let before = records.access().read_tenant(&name).await.ok().flatten();
 
     let existed = Box::pin(service.write_tenant(&tenant, query.inherit_tasks)).await;
     service.context.access.refresh();

@@ -51,8 +51,8 @@ pub async fn list_tokens(
     caller.require_scope(Scope::Admin)?;
     let records = &service.context.records;
     let tokens = match &query.tenant {
-        Some(tenant) => records.list_tokens_of(tenant).await?,
-        None => records.list_tokens().await?,
+        Some(tenant) => records.access().list_tokens_of(tenant).await?,
+        None => records.access().list_tokens().await?,
     };
     Ok(Json(tokens.into_iter().map(without_hash).collect()))
 }
@@ -110,7 +110,7 @@ pub async fn create_token(
     }
 
     let (stored, token) = issue_token(tenant, scopes, expires, note);
-    service.context.records.put_token(&stored).await?;
+    service.context.records.access().put_token(&stored).await?;
     service.context.access.refresh();
     tracing::info!(token = stored.id, tenant = %stored.tenant, actor = caller.actor, "token created");
     caller
@@ -167,7 +167,7 @@ pub async fn revoke_token(
     caller.require_scope(Scope::Admin)?;
 
     let records = &service.context.records;
-    let detail = match records.read_token(&id).await {
+    let detail = match records.access().read_token(&id).await {
         // An invalid record can be deleted, too.
         Err(blobs::Error::Corrupt { .. }) => String::new(),
         token => describe_token(
@@ -176,7 +176,7 @@ pub async fn revoke_token(
         ),
     };
 
-    records.revoke_token(&id).await?;
+    records.access().revoke_token(&id).await?;
     service.context.access.refresh();
     tracing::info!(token = id, actor = caller.actor, "token revoked");
     caller

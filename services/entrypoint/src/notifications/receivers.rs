@@ -54,10 +54,14 @@ async fn list_receivers(
 ) -> Result<Json<Vec<Receiver>>, HttpError> {
     caller.require_scope(Scope::Read)?;
     let records = &service.context.records;
-    let mut receivers = records.list_receivers(&caller.tenant.name).await?;
+    let mut receivers = records
+        .receivers()
+        .list_receivers(&caller.tenant.name)
+        .await?;
 
     for receiver in &mut receivers {
         receiver.last_attempt = records
+            .receivers()
             .read_last_attempt(&caller.tenant.name, &receiver.id)
             .await?;
     }
@@ -115,14 +119,21 @@ async fn add_receiver(
         &page_url.unwrap_or_else(|| format!("http://{host}")),
     )?;
 
-    if !context.records.encrypts_secrets() {
+    if !context.records.encryption().encrypts_secrets() {
         let detail = format!(
             "the address of a receiver is secret, but {}",
             task_records::KEY_MISSING
         );
         return Err(HttpError::unprocessable("not-possible", detail));
     }
-    if context.records.list_receivers(tenant).await?.len() >= MAX_RECEIVERS {
+    if context
+        .records
+        .receivers()
+        .list_receivers(tenant)
+        .await?
+        .len()
+        >= MAX_RECEIVERS
+    {
         let detail =
             format!("the tenant has {MAX_RECEIVERS} receivers, which is the limit; remove one");
         return Err(HttpError::conflict("too-many-receivers", detail));
@@ -151,6 +162,7 @@ async fn add_receiver(
 
     context
         .records
+        .receivers()
         .put_receiver(tenant, &receiver, &secret)
         .await?;
     caller
@@ -189,10 +201,14 @@ async fn remove_receiver(
     caller.require_scope(Scope::Write)?;
     let records = &service.context.records;
     let receiver = records
+        .receivers()
         .read_receiver(&caller.tenant.name, &id)
         .await?
         .ok_or_else(receiver_not_found)?;
-    records.delete_receiver(&caller.tenant.name, &id).await?;
+    records
+        .receivers()
+        .delete_receiver(&caller.tenant.name, &id)
+        .await?;
     caller
         .record_change(records, "receiver.removed", &id, &receiver.origin)
         .await;
@@ -224,6 +240,7 @@ async fn test_receiver(
     let receiver = service
         .context
         .records
+        .receivers()
         .read_receiver(tenant, &id)
         .await?
         .ok_or_else(receiver_not_found)?;

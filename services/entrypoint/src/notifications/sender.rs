@@ -84,6 +84,7 @@ impl Sender {
     ) -> Result<Option<DeliveryAttempt>, blobs::Error> {
         let last = self
             .records
+            .receivers()
             .read_last_attempt(&event.tenant, &receiver.id)
             .await?;
         match &last {
@@ -102,6 +103,7 @@ impl Sender {
         };
         let response = match self
             .records
+            .receivers()
             .read_receiver_secret(&event.tenant, &receiver.id)
             .await?
         {
@@ -141,6 +143,7 @@ impl Sender {
         // The event must not be sent again only because this fails.
         if let Err(error) = self
             .records
+            .receivers()
             .put_last_attempt(&event.tenant, &receiver.id, &attempt)
             .await
         {

@@ -75,10 +75,15 @@ impl Notifier {
         checked: Timestamp,
     ) -> Result<(), HandlerError> {
         let now = Timestamp::now();
-        let Some(follow) = self.context.records.read_follow(&key).await? else {
+        let Some(follow) = self.context.records.follows().read_follow(&key).await? else {
             return Ok(());
         };
-        let announced = self.context.records.read_announced_states(&key).await?;
+        let announced = self
+            .context
+            .records
+            .announcements()
+            .read_states(&key)
+            .await?;
         if announced.pending.is_some()
             || follow.describe_stall(now).is_some() != announced.stalled.is_some()
         {
@@ -145,11 +150,11 @@ impl Notifier {
     /// Distributes the last change of a lasting state, and records the next one. Returns false if there is none.
     async fn announce_change(&self, key: &TaskKey, cause: Cause) -> Result<bool, HandlerError> {
         let records = &self.context.records;
-        let mut announced = records.read_announced_states(key).await?;
+        let mut announced = records.announcements().read_states(key).await?;
         // The record comes first. Otherwise, a crash in between could leave a receiver with a state that has ended.
         if let Some(event) = announced.pending.take() {
             self.distribute_event(&event).await?;
-            records.put_announced_states(key, &announced).await?;
+            records.announcements().put_states(key, &announced).await?;
         }
 
         let Some(status) = self.context.states.read_recent_status(key).await? else {
@@ -158,7 +163,7 @@ impl Notifier {
         let mut change = describe_health_change(&status, &announced);
         if change.is_none()
             && cause == Cause::Follower
-            && let Some(follow) = records.read_follow(key).await?
+            && let Some(follow) = records.follows().read_follow(key).await?
         {
             change = describe_stall_change(&status, &follow, &announced, Timestamp::now());
         }
@@ -184,7 +189,8 @@ impl Notifier {
         };
         let pending = Some(self.name_sender(event).await?);
         records
-            .put_announced_states(
+            .announcements()
+            .put_states(
                 key,
                 &AnnouncedStates {
                     pending,
@@ -198,7 +204,7 @@ impl Notifier {
     /// Replaces the id of a token by its note.
     async fn name_sender(&self, mut event: Event) -> Result<Event, blobs::Error> {
         if let Some(actor) = &mut event.data.actor
-            && let Some(note) = self.context.records.read_token_note(actor).await?
+            && let Some(note) = self.context.records.access().read_token_note(actor).await?
         {
             *actor = shorten_text(&note);
         }

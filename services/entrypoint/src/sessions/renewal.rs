@@ -108,7 +108,7 @@ impl Sessions {
     /// Deletes the logins that have ended, and returns those whose confirmation is getting old, the oldest first.
     async fn list_due_logins(&self) -> Result<Vec<Login>, HttpError> {
         let now = Timestamp::now();
-        let mut logins = self.context.records.list_logins().await?;
+        let mut logins = self.context.records.access().list_logins().await?;
         logins.sort_by_key(|login| std::cmp::Reverse(login.ends));
 
         let mut counts = HashMap::<String, usize>::new();
@@ -171,14 +171,14 @@ impl Sessions {
             Ok(None) => return self.end_login(&login, "the person has changed").await,
             // The keys may have rotated during this round, so an invalid ID token only fails this attempt.
             Err(error) => {
-                records.put_login(&login).await?;
+                records.access().put_login(&login).await?;
                 return Err(error);
             }
         };
-        records.put_login(&login).await?;
+        records.access().put_login(&login).await?;
 
         // Read last, so that a token stays revoked.
-        let Some(token) = records.read_token(&login.token).await? else {
+        let Some(token) = records.access().read_token(&login.token).await? else {
             return self.end_login(&login, "it is revoked").await;
         };
 
@@ -191,20 +191,25 @@ impl Sessions {
 
         let expires = Some(login.ends.min(confirmed + self.check_time));
         records
+            .access()
             .put_token(&Token {
                 scopes,
                 expires,
                 ..token
             })
             .await?;
-        if !records.has_login(&login.token).await? {
+        if !records.access().has_login(&login.token).await? {
             return self.end_login(&login, "it was revoked meanwhile").await;
         }
         Ok(())
     }
 
     async fn end_login(&self, login: &Login, reason: &str) -> Result<(), HttpError> {
-        self.context.records.revoke_token(&login.token).await?;
+        self.context
+            .records
+            .access()
+            .revoke_token(&login.token)
+            .await?;
         tracing::info!(token = login.token, reason, "login ended");
         Ok(())
     }

@@ -68,7 +68,7 @@ impl Meter {
         to: Date,
         mut visit: impl FnMut(&Share),
     ) -> Result<(), blobs::Error> {
-        let deletion = self.records.read_usage_deletion().await?;
+        let deletion = self.records.usage().read_usage_deletion().await?;
         if std::mem::replace(&mut *self.known_deletion.lock(), deletion) != deletion {
             self.known_days.lock().clear();
         }
@@ -98,8 +98,12 @@ impl Meter {
             return Ok(known.clone());
         }
 
-        let shares: Arc<[Share]> =
-            sum_pods(day, self.records.read_usage(day, tenant).await?, now).into();
+        let shares: Arc<[Share]> = sum_pods(
+            day,
+            self.records.usage().read_usage(day, tenant).await?,
+            now,
+        )
+        .into();
         // One more day, for a page that is written late.
         if (find_day(now) - day).get_days() > USAGE_BACKFILL_DAYS + 1 {
             let mut known = self.known_days.lock();

@@ -70,13 +70,20 @@ async fn the_tokens_of_a_deleted_tenant_do_not_work_for_a_new_one_of_the_same_na
     let (_, other) = harness.create_tenant("other", &[Scope::Write]).await;
     let (name, old) = harness.create_tenant("shop", &[Scope::Write]).await;
     assert_eq!(send(harness.delete("/tenants/shop")).await.0, 204);
-    let left = harness.context.records.list_tokens().await.expect("read");
+    let left = harness
+        .context
+        .records
+        .access()
+        .list_tokens()
+        .await
+        .expect("read");
     assert!(left.iter().all(|token| token.tenant != name), "{left:?}");
     // Earlier versions deleted only the record of the tenant.
     let (_, leftover) = harness.create_tenant("shop", &[Scope::Write]).await;
     harness
         .context
         .records
+        .access()
         .delete_tenant(&name)
         .await
         .expect("deleted");
@@ -112,6 +119,7 @@ async fn a_new_tenant_reads_the_tasks_of_a_deleted_one_of_the_same_name_only_on_
     harness
         .context
         .records
+        .access()
         .delete_tenant(&name)
         .await
         .expect("deleted");
@@ -159,7 +167,8 @@ async fn a_new_tenant_does_not_see_the_services_of_a_deleted_one_of_the_same_nam
         harness
             .context
             .records
-            .list_version_histories(&tenant)
+            .version_histories()
+            .list(&tenant)
             .await
             .expect("listed")
             .len()
@@ -221,6 +230,7 @@ async fn a_tenant_gets_its_first_token_right_after_another_replica_has_created_i
     harness
         .context
         .records
+        .access()
         .put_tenant(&tenant)
         .await
         .expect("written");
@@ -338,6 +348,7 @@ async fn a_task_beyond_the_tenants_limit_is_rejected() {
     let mut record = harness
         .context
         .records
+        .access()
         .read_tenant(&tenant)
         .await
         .expect("read")
@@ -346,6 +357,7 @@ async fn a_task_beyond_the_tenants_limit_is_rejected() {
     harness
         .context
         .records
+        .access()
         .put_tenant(&record)
         .await
         .expect("written");

@@ -168,6 +168,7 @@ async fn find_owner(harness: &Harness, namespace: &str) -> Option<String> {
     let holder = harness
         .context
         .records
+        .namespaces()
         .find_namespace_holder(namespace)
         .await
         .expect("read");
@@ -229,7 +230,13 @@ async fn only_one_of_several_concurrent_tenants_gets_a_namespace() {
             made == 1 && codes.iter().all(|c| matches!(c, 201 | 409)),
             "{codes:?}"
         );
-        let all = harness.context.records.list_tenants().await.expect("read");
+        let all = harness
+            .context
+            .records
+            .access()
+            .list_tenants()
+            .await
+            .expect("read");
         assert_eq!(
             all.iter()
                 .filter(|t| t.namespaces.contains(&shared))
@@ -287,6 +294,7 @@ async fn a_claim_left_by_a_crash_blocks_only_other_tenants_and_for_a_minute() {
     let (records, crashed) = (&harness.context.records, "crashed".parse().expect("label"));
     let before = jiff::Timestamp::now();
     records
+        .namespaces()
         .claim_namespace("mine", &crashed, before)
         .await
         .expect("claimed");

@@ -91,6 +91,7 @@ async fn a_dry_run_asks_cluster_applier_and_writes_nothing() {
         harness
             .context
             .records
+            .names()
             .find_name_holder(&tenant, &"demo".parse().expect("label"))
             .await
             .expect("read"),
@@ -150,6 +151,7 @@ async fn a_dry_run_of_a_refused_request_returns_the_same_error() {
     let mut record = harness
         .context
         .records
+        .access()
         .read_tenant(&tenant)
         .await
         .expect("read")
@@ -158,6 +160,7 @@ async fn a_dry_run_of_a_refused_request_returns_the_same_error() {
     harness
         .context
         .records
+        .access()
         .put_tenant(&record)
         .await
         .expect("written");
@@ -316,6 +319,7 @@ async fn the_name_of_an_interrupted_request_is_free_after_a_minute() {
     );
     let (records, id) = (&harness.context.records, TaskId::new());
     records
+        .names()
         .claim_name(&tenant, &name, id)
         .await
         .expect("claimed");
@@ -337,12 +341,14 @@ async fn the_name_of_an_interrupted_request_is_free_after_a_minute() {
     assert_eq!(body["detail"], detail);
     let last = async || {
         records
+            .names()
             .find_last_claim(&tenant, &name)
             .await
             .expect("answered")
             .map(|(number, _)| number)
     };
     records
+        .names()
         .claim_name(&tenant, &name, id)
         .await
         .expect("claimed");
@@ -350,6 +356,7 @@ async fn the_name_of_an_interrupted_request_is_free_after_a_minute() {
     *harness.blobs.added_age.lock() = CLAIM_TAKEOVER_AGE + SignedDuration::from_secs(1);
     // Repeating the request creates a new claim, so a process that checked the old one cannot take over the name.
     records
+        .names()
         .claim_name(&tenant, &name, id)
         .await
         .expect("claimed");

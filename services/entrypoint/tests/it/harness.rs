@@ -289,6 +289,7 @@ impl Harness {
         };
         self.context
             .records
+            .access()
             .put_tenant(&record)
             .await
             .expect("stored");
@@ -296,6 +297,7 @@ impl Harness {
             issue_token(tenant.clone(), scopes.iter().copied(), None, String::new());
         self.context
             .records
+            .access()
             .put_token(&token)
             .await
             .expect("stored");

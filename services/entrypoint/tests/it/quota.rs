@@ -14,6 +14,7 @@ async fn limit_tasks(harness: &Harness, tenant: &TenantName, max_tasks: u32) {
     let mut record = harness
         .context
         .records
+        .access()
         .read_tenant(tenant)
         .await
         .expect("read")
@@ -22,6 +23,7 @@ async fn limit_tasks(harness: &Harness, tenant: &TenantName, max_tasks: u32) {
     harness
         .context
         .records
+        .access()
         .put_tenant(&record)
         .await
         .expect("written");

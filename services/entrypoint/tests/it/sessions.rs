@@ -139,7 +139,13 @@ async fn groups_give_tenants_and_scopes_and_a_task_records_its_person() {
             .to_string()
             .contains("tenant `deleted`, which does not exist")
     );
-    let logins = harness.context.records.list_logins().await.expect("listed");
+    let logins = harness
+        .context
+        .records
+        .access()
+        .list_logins()
+        .await
+        .expect("listed");
     assert!(
         logins.len() == 2 && !format!("{logins:?}").contains("long-lived"),
         "{logins:?}"
@@ -264,6 +270,7 @@ async fn await_logins(harness: &Harness, expected: usize) {
         while harness
             .context
             .records
+            .access()
             .list_logins()
             .await
             .expect("listed")
@@ -280,7 +287,16 @@ async fn await_logins(harness: &Harness, expected: usize) {
 async fn await_renewal(harness: &Harness) {
     let since = jiff::Timestamp::now();
     let wait = async {
-        while harness.context.records.list_logins().await.expect("listed")[0].confirmed < since {
+        while harness
+            .context
+            .records
+            .access()
+            .list_logins()
+            .await
+            .expect("listed")[0]
+            .confirmed
+            < since
+        {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
@@ -454,19 +470,27 @@ async fn a_removed_rule_takes_effect_also_if_a_refresh_brings_no_id_token() {
     let secret = get_token(&harness).await;
     // A rule that is gone has given the token a further scope.
     let records = &harness.context.records;
-    let id = records.list_logins().await.expect("listed").remove(0).token;
+    let id = records
+        .access()
+        .list_logins()
+        .await
+        .expect("listed")
+        .remove(0)
+        .token;
     let mut token = records
+        .access()
         .read_token(&id)
         .await
         .expect("read")
         .expect("stored");
     token.scopes.insert(Scope::Admin);
-    records.put_token(&token).await.expect("stored");
+    records.access().put_token(&token).await.expect("stored");
     await_renewal(&harness).await;
     await_renewal(&harness).await;
     await_status(&harness, &secret, 200).await;
     assert_eq!(
         records
+            .access()
             .read_token(&id)
             .await
             .expect("read")

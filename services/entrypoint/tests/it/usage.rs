@@ -46,6 +46,7 @@ async fn store_page(harness: &Harness, page: &str, pod: &PodUsage) {
     harness
         .context
         .records
+        .usage()
         .put_usage(day, &pod.tenant, page, &[pod])
         .await
         .expect("stored");
@@ -179,6 +180,7 @@ async fn beyond_its_budget_a_tenant_starts_nothing_but_can_change_and_delete_its
     let tenant = harness
         .context
         .records
+        .access()
         .read_tenant(&acme)
         .await
         .expect("read")
@@ -280,6 +282,7 @@ async fn beyond_its_budget_a_tenant_adds_no_job_and_raises_no_request_but_change
     // This is the work of `yaml-manager`.
     let records = &harness.context.records;
     let tenant = records
+        .access()
         .read_tenant(&acme)
         .await
         .expect("read")
@@ -350,6 +353,7 @@ async fn the_usage_of_a_token_has_its_name_also_when_it_is_revoked() {
     harness
         .context
         .records
+        .access()
         .put_token(&token)
         .await
         .expect("stored");
@@ -375,6 +379,7 @@ async fn the_usage_of_a_token_has_its_name_also_when_it_is_revoked() {
     harness
         .context
         .records
+        .access()
         .revoke_token(&token.id)
         .await
         .expect("revoked");

@@ -38,8 +38,20 @@ async fn create_token(harness: &Harness, tenant: &str, scopes: &[Scope]) -> Stri
         None,
         String::new(),
     );
-    harness.context.records.put_tenant(&tenant).await.unwrap();
-    harness.context.records.put_token(&token).await.unwrap();
+    harness
+        .context
+        .records
+        .access()
+        .put_tenant(&tenant)
+        .await
+        .unwrap();
+    harness
+        .context
+        .records
+        .access()
+        .put_token(&token)
+        .await
+        .unwrap();
     harness.context.access.refresh();
     secret.expose().to_owned()
 }

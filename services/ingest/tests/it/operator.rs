@@ -212,10 +212,22 @@ async fn revoking_a_token_ends_its_stream(environment: Environment) {
         name: "acme".parse().unwrap(),
         ..Tenant::local()
     };
-    harness.context.records.put_tenant(&tenant).await.unwrap();
+    harness
+        .context
+        .records
+        .access()
+        .put_tenant(&tenant)
+        .await
+        .unwrap();
     let (token, secret) =
         bootstrap::issue_token(tenant.name.clone(), [Scope::Ballots], None, String::new());
-    harness.context.records.put_token(&token).await.unwrap();
+    harness
+        .context
+        .records
+        .access()
+        .put_token(&token)
+        .await
+        .unwrap();
     let headers = format!(
         "content-type: application/x-ndjson\r\ntransfer-encoding: chunked\r\nauthorization: Bearer {}\r\n",
         secret.expose()
@@ -230,6 +242,7 @@ async fn revoking_a_token_ends_its_stream(environment: Environment) {
     harness
         .context
         .records
+        .access()
         .delete_token(&token.id)
         .await
         .unwrap();
@@ -321,11 +334,23 @@ async fn a_contest_can_require_a_token_whose_tenant_is_the_caller(environment: E
         name: "acme".parse().unwrap(),
         ..Tenant::local()
     };
-    harness.context.records.put_tenant(&tenant).await.unwrap();
+    harness
+        .context
+        .records
+        .access()
+        .put_tenant(&tenant)
+        .await
+        .unwrap();
     for (scopes, status) in [(vec![Scope::Read], 403), (vec![Scope::Ballots], 202)] {
         let (token, secret) =
             bootstrap::issue_token(tenant.name.clone(), scopes, None, String::new());
-        harness.context.records.put_token(&token).await.unwrap();
+        harness
+            .context
+            .records
+            .access()
+            .put_token(&token)
+            .await
+            .unwrap();
         let request = harness
             .post("/votes/mine", vote("x").to_string())
             .bearer_auth(secret.expose());

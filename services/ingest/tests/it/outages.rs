@@ -90,6 +90,7 @@ impl Deployment {
         .unwrap();
         let records = Records::new(std::sync::Arc::new(blobs));
         records
+            .access()
             .put_tenant(&Tenant {
                 name: "acme".parse().unwrap(),
                 ..Tenant::local()
@@ -122,7 +123,7 @@ impl Deployment {
             None,
             String::new(),
         );
-        self.records.put_token(&token).await.unwrap();
+        self.records.access().put_token(&token).await.unwrap();
         (token.id, secret)
     }
 }
@@ -241,7 +242,7 @@ async fn check_votes_in_outage(name: &str, stop: fn(&S3), restart: impl AsyncFnO
     }
     // The first token may be refused before the process has read all others. It has when the second one is refused.
     for (id, token) in [&first, &second] {
-        deployment.records.delete_token(id).await.unwrap();
+        deployment.records.access().delete_token(id).await.unwrap();
         wait_for_status(&ingest, token, 401).await;
     }
     let (_, revoked) = first;
@@ -303,7 +304,12 @@ async fn check_votes_in_outage(name: &str, stop: fn(&S3), restart: impl AsyncFnO
     restart(&deployment.s3).await;
     fresh.await_ready().await;
     cast(&fresh, &unused, &[202]).await;
-    deployment.records.delete_token(&known_id).await.unwrap();
+    deployment
+        .records
+        .access()
+        .delete_token(&known_id)
+        .await
+        .unwrap();
     wait_for_status(&ingest, &known, 401).await;
     assert_eq!(set_open(&deployment, &ingest, false).await.0, 200);
     for process in [&ingest, &fresh] {

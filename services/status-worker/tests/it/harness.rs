@@ -125,6 +125,7 @@ impl Harness {
             bootstrap::issue_token(Tenant::local().name, [Scope::Read], None, String::new());
         self.context
             .records
+            .access()
             .put_token(&token)
             .await
             .expect("written");
@@ -135,6 +136,7 @@ impl Harness {
     pub async fn revoke_token(&self, token: &Token) {
         self.context
             .records
+            .access()
             .delete_token(&token.id)
             .await
             .expect("deleted");

@@ -115,7 +115,7 @@ pub async fn delete_contest(
         // First, so that no crash leaves a deletion without its line.
         let rounds = format_count(gate.round.list_up_to().count(), "round");
         let entry = caller.describe_change("contest.deleted", &name, &rounds);
-        tally.context.records.add_audit_entry(&entry).await?;
+        tally.context.records.audit_log().add_entry(&entry).await?;
 
         let before = log.last();
         log.change(|catalog| {

@@ -426,10 +426,14 @@ async fn a_quiet_stream_ends_when_its_token_is_deleted(harness: Harness) {
     let records = &served.harness.context.records;
     let (token, secret) =
         bootstrap::issue_token(Tenant::local().name, [Scope::Read], None, String::new());
-    records.put_token(&token).await.expect("written");
+    records.access().put_token(&token).await.expect("written");
     let mut stream = served.follow_standings("", Some(secret.expose())).await;
     stream.until_counted(0).await;
-    records.delete_token(&token.id).await.expect("deleted");
+    records
+        .access()
+        .delete_token(&token.id)
+        .await
+        .expect("deleted");
     let ended = async { while stream.answer.chunk().await.expect("it ends well").is_some() {} };
     testkit::await_within("the end with the token", crate::harness::LONG, ended).await;
 }

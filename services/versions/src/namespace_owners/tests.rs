@@ -21,6 +21,7 @@ async fn a_tenant_with_an_invalid_record_keeps_its_namespaces() {
     for name in ["shop", "other"] {
         let (name, namespace): (TenantName, _) = (name.parse().unwrap(), format!("{name}-pro"));
         records
+            .namespaces()
             .claim_namespace(&namespace, &name, Timestamp::now())
             .await
             .unwrap();
@@ -30,7 +31,7 @@ async fn a_tenant_with_an_invalid_record_keeps_its_namespaces() {
             every_namespace: false,
             ..Tenant::local()
         };
-        records.put_tenant(&tenant).await.unwrap();
+        records.access().put_tenant(&tenant).await.unwrap();
     }
     blobs
         .put("_access/tenants/other", Bytes::from_static(b"{}"))

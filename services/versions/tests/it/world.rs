@@ -116,7 +116,12 @@ impl World {
     /// Revokes the token of the tenant `shop`.
     pub async fn revoke_shop_token(&self) {
         let id = self.shop.expose().split('_').nth(1).unwrap();
-        self.context.records.delete_token(id).await.unwrap();
+        self.context
+            .records
+            .access()
+            .delete_token(id)
+            .await
+            .unwrap();
         self.context.access.refresh();
     }
 
@@ -125,6 +130,7 @@ impl World {
     pub async fn replace_shop(&self) -> Secret {
         let records = &self.context.records;
         records
+            .access()
             .delete_tenant(&"shop".parse().unwrap())
             .await
             .unwrap();
@@ -339,9 +345,9 @@ async fn create_tenant(records: &Records, name: &str, namespaces: Vec<String>) -
         every_namespace: false,
         ..Tenant::local()
     };
-    records.put_tenant(&tenant).await.unwrap();
+    records.access().put_tenant(&tenant).await.unwrap();
     let (token, secret) = issue_token(name, [Scope::Read, Scope::Write], None, String::new());
-    records.put_token(&token).await.unwrap();
+    records.access().put_token(&token).await.unwrap();
     secret
 }
 

@@ -216,7 +216,7 @@ async fn attach_command(harness: &Harness, key: &TaskKey) -> Message {
     let mut message = task_history::to_message(&command.to_fact());
     message.headers.insert(
         task_history::COMMAND_HEADER.to_owned(),
-        records.seal_copy(key, &command),
+        records.encryption().seal_copy(key, &command),
     );
     message
 }
@@ -233,8 +233,14 @@ async fn a_command_in_a_message_overrides_neither_a_rejection_nor_a_purge() {
             .await;
         messages.push(attach_command(&harness, key).await);
     }
-    records.mark_purged(purged.id).await.expect("written");
-    records.erase_task(&purged, None).await.expect("erased");
+    records
+        .purges()
+        .mark_purged(purged.id)
+        .await
+        .expect("written");
+    task_records::erase_task(&records, &purged, None)
+        .await
+        .expect("erased");
     records
         .put_report(
             &rejected,

@@ -62,7 +62,8 @@ impl Caller {
         detail: &str,
     ) {
         if let Err(error) = records
-            .add_audit_entry(&self.describe_change(action, subject, detail))
+            .audit_log()
+            .add_entry(&self.describe_change(action, subject, detail))
             .await
         {
             tracing::error!(%error, actor = self.actor, action, subject, detail, "change missing in the audit log");

@@ -137,17 +137,21 @@ impl Inner {
 
     async fn read_all(&self, started: Instant) -> Result<(), Error> {
         let records = &self.records;
-        let lists =
-            async { tokio::try_join!(records.list_token_changes(), records.list_tenant_changes()) };
+        let lists = async {
+            tokio::try_join!(
+                records.access().list_token_changes(),
+                records.access().list_tenant_changes()
+            )
+        };
         let (tokens, tenants) = with_timeout(lists).await?;
         self.tokens
             .update(tokens, started, |id| async move {
-                with_timeout(records.read_token(&id)).await
+                with_timeout(records.access().read_token(&id)).await
             })
             .await?;
         self.tenants
             .update(tenants, started, |name| async move {
-                with_timeout(records.read_tenant(&name)).await
+                with_timeout(records.access().read_tenant(&name)).await
             })
             .await
     }

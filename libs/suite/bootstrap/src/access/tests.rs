@@ -28,6 +28,7 @@ async fn records_with_tenant() -> (Records, TenantName) {
     let records = create_records().await;
     let name: TenantName = "acme".parse().expect("label");
     records
+        .access()
         .put_tenant(&Tenant {
             name: name.clone(),
             ..Tenant::local()
@@ -45,7 +46,7 @@ fn bearer(secret: &Secret) -> String {
 async fn a_token_acts_for_its_tenant() {
     let (records, tenant) = records_with_tenant().await;
     let (token, secret) = issue_token(tenant.clone(), [Scope::Read], None, String::new());
-    records.put_token(&token).await.expect("stored");
+    records.access().put_token(&token).await.expect("stored");
     let access = Access::require_tokens(records, &Secret::default());
     let caller = access
         .authenticate(Some(&bearer(&secret)))
@@ -69,7 +70,7 @@ async fn a_wrong_or_expired_token_is_refused() {
     let (_, unknown) = issue_token(tenant.clone(), [Scope::Read], None, String::new());
     let past = Timestamp::now().checked_sub(1.second()).expect("a time");
     let (ended, ended_secret) = issue_token(tenant, [Scope::Read], Some(past), String::new());
-    records.put_token(&ended).await.expect("stored");
+    records.access().put_token(&ended).await.expect("stored");
     let swapped = unknown
         .expose()
         .replacen(&unknown.expose()[4..16], &ended.id, 1);
@@ -97,7 +98,7 @@ async fn a_wrong_or_expired_token_is_refused() {
 async fn an_open_stream_loses_access_when_its_token_is_revoked() {
     let (records, tenant) = records_with_tenant().await;
     let (token, secret) = issue_token(tenant, [Scope::Read], None, String::new());
-    records.put_token(&token).await.expect("stored");
+    records.access().put_token(&token).await.expect("stored");
     let access = Access::require_tokens(records.clone(), &Secret::default());
     let header = HeaderValue::try_from(bearer(&secret)).expect("text");
     assert!(
@@ -110,7 +111,11 @@ async fn an_open_stream_loses_access_when_its_token_is_revoked() {
         access.recheck_token(Some(&header), Scope::Write).await,
         Err(AccessError::Unknown)
     ));
-    records.delete_token(&token.id).await.expect("deleted");
+    records
+        .access()
+        .delete_token(&token.id)
+        .await
+        .expect("deleted");
     access.refresh();
     assert!(matches!(
         access.recheck_token(Some(&header), Scope::Read).await,
@@ -246,11 +251,11 @@ async fn tokens_stay_valid_and_revoked_ones_stay_refused_while_blob_storage_is_d
         name: "acme".parse().expect("label"),
         ..Tenant::local()
     };
-    records.put_tenant(&tenant).await.expect("stored");
+    records.access().put_tenant(&tenant).await.expect("stored");
     let issued =
         [(); 2].map(|()| issue_token(tenant.name.clone(), [Scope::Ballots], None, String::new()));
     for (token, _) in &issued {
-        records.put_token(token).await.expect("stored");
+        records.access().put_token(token).await.expect("stored");
     }
     let [(_, unused), (revoked_token, revoked)] = &issued;
     let access = Access::require_tokens(records.clone(), &Secret::default());
@@ -261,6 +266,7 @@ async fn tokens_stay_valid_and_revoked_ones_stay_refused_while_blob_storage_is_d
     });
     assert!(access.authenticate(Some(&bearer(revoked))).await.is_ok());
     records
+        .access()
         .delete_token(&revoked_token.id)
         .await
         .expect("deleted");
@@ -305,9 +311,9 @@ async fn a_followed_log_ends_when_its_token_is_revoked_but_not_in_an_outage() {
         name: "acme".parse().expect("label"),
         ..Tenant::local()
     };
-    records.put_tenant(&tenant).await.expect("stored");
+    records.access().put_tenant(&tenant).await.expect("stored");
     let (token, secret) = issue_token(tenant.name, [Scope::Read], None, String::new());
-    records.put_token(&token).await.expect("stored");
+    records.access().put_token(&token).await.expect("stored");
     let access = Access::require_tokens(records.clone(), &Secret::default());
     let header = HeaderValue::try_from(bearer(&secret)).expect("text");
     store.is_off.store(true, Ordering::SeqCst);
@@ -327,7 +333,11 @@ async fn a_followed_log_ends_when_its_token_is_revoked_but_not_in_an_outage() {
             .await
             .is_ok()
     );
-    records.delete_token(&token.id).await.expect("deleted");
+    records
+        .access()
+        .delete_token(&token.id)
+        .await
+        .expect("deleted");
     access.refresh();
     let refusal = access.wait_for_refusal(Some(&header), Scope::Read);
     await_within("the refusal", Duration::from_secs(30), refusal).await;
@@ -356,7 +366,7 @@ async fn an_invalid_record_does_not_prevent_a_complete_read() {
 async fn a_changed_tenant_takes_effect_after_the_next_read() {
     let (records, name) = records_with_tenant().await;
     let (token, secret) = issue_token(name.clone(), [Scope::Read], None, String::new());
-    records.put_token(&token).await.expect("stored");
+    records.access().put_token(&token).await.expect("stored");
     let access = Access::require_tokens(records.clone(), &Secret::default());
     let stop = CancellationToken::new();
     let following = access.follow_records(&stop);
@@ -369,7 +379,7 @@ async fn a_changed_tenant_takes_effect_after_the_next_read() {
                 every_namespace: false,
                 ..Tenant::local()
             };
-            records.put_tenant(&changed).await.expect("stored");
+            records.access().put_tenant(&changed).await.expect("stored");
             wait_for_read(&access).await;
             let caller = access
                 .authenticate(Some(&bearer(&secret)))
@@ -387,8 +397,12 @@ async fn open_store_with_token() -> (Arc<SwitchableStore>, Token, String) {
     let store = SwitchableStore::open().await;
     let records = Records::new(store.clone());
     let (token, secret) = issue_token(Tenant::local().name, [Scope::Ballots], None, String::new());
-    records.put_tenant(&Tenant::local()).await.expect("stored");
-    records.put_token(&token).await.expect("stored");
+    records
+        .access()
+        .put_tenant(&Tenant::local())
+        .await
+        .expect("stored");
+    records.access().put_token(&token).await.expect("stored");
 
     store
         .put(
@@ -443,7 +457,11 @@ async fn an_idle_follower_lists_nothing_and_still_notices_a_revocation() {
     assert!(access.authenticate(Some(&header)).await.is_ok());
     store.is_off.store(false, Ordering::SeqCst);
 
-    records.delete_token(&token.id).await.expect("deleted");
+    records
+        .access()
+        .delete_token(&token.id)
+        .await
+        .expect("deleted");
     wait_for_read(&access).await;
     assert!(matches!(
         access.authenticate(Some(&header)).await,
@@ -456,11 +474,19 @@ async fn every_revocation_takes_effect_while_the_store_is_full() {
     let (store, token, header) = open_store_with_token().await;
     let records = Records::new(store.clone());
     store.is_full.store(true, Ordering::SeqCst);
-    records.delete_token("earlier").await.expect("deleted");
+    records
+        .access()
+        .delete_token("earlier")
+        .await
+        .expect("deleted");
     let access = start_idle_follower(&records).await;
     assert!(access.authenticate(Some(&header)).await.is_ok());
 
-    records.delete_token(&token.id).await.expect("deleted");
+    records
+        .access()
+        .delete_token(&token.id)
+        .await
+        .expect("deleted");
     wait_for_read(&access).await;
     assert!(matches!(
         access.authenticate(Some(&header)).await,

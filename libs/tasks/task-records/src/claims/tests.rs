@@ -8,16 +8,16 @@ use blobs::{BlobEntry, Blobs, Error};
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use crate::{Records, tasks::MAX_KEYS_PER_LIST};
+use crate::{Records, listing::MAX_KEYS_PER_LIST};
 
 /// Store with the claims of one name, from 1 to `last`. Counts the requests that S3 would need.
-struct NameClaims {
+struct ClaimedStore {
     last: u32,
     requests: AtomicUsize,
 }
 
 #[async_trait]
-impl Blobs for NameClaims {
+impl Blobs for ClaimedStore {
     async fn create(&self, _: &str, _: Bytes) -> Result<bool, Error> {
         Ok(false)
     }
@@ -62,11 +62,12 @@ async fn the_last_claim_of_a_name_that_many_tasks_had_is_found_with_few_requests
         "nightly".parse().expect("a label"),
     );
     for last in [0, 1, 999, 1_000, 1_001, 5_000, 12_345, 100_000, 999_999] {
-        let store = Arc::new(NameClaims {
+        let store = Arc::new(ClaimedStore {
             last,
             requests: AtomicUsize::new(0),
         });
         let found = Records::new(store.clone())
+            .names()
             .find_last_claim(&tenant, &name)
             .await
             .expect("listed");

@@ -22,6 +22,7 @@ pub async fn a_name_has_one_holder(store: Store) {
     assert_eq!(records.claim_name_of("demo-2", b).await, NameClaim::Claimed);
     assert_eq!(
         records
+            .names()
             .find_name_holder(&tenant(), &name("demo"))
             .await
             .expect("a read"),
@@ -37,13 +38,15 @@ trait Claims {
 
 impl Claims for Records {
     async fn claim_name_of(&self, text: &str, id: TaskId) -> NameClaim {
-        self.claim_name(&tenant(), &name(text), id)
+        self.names()
+            .claim_name(&tenant(), &name(text), id)
             .await
             .expect("an answer")
     }
 
     async fn take_over_from(&self, from: TaskId, id: TaskId) -> NameClaim {
-        self.take_over_name(&tenant(), &name("demo"), from, id)
+        self.names()
+            .take_over_name(&tenant(), &name("demo"), from, id)
             .await
             .expect("an answer")
     }
@@ -61,6 +64,7 @@ pub async fn a_name_can_only_be_taken_over_from_its_last_holder(store: Store) {
     assert_eq!(records.take_over_from(b, a).await, NameClaim::Claimed);
     // A claim can be taken over only if there is no newer one.
     let last = records
+        .names()
         .find_last_claim(&tenant(), &name("demo"))
         .await
         .expect("a read")
@@ -68,12 +72,14 @@ pub async fn a_name_can_only_be_taken_over_from_its_last_holder(store: Store) {
         .0;
     assert!(
         !records
+            .names()
             .take_over_claim(&tenant(), &name("demo"), last - 1, b)
             .await
             .expect("an answer")
     );
     assert!(
         records
+            .names()
             .take_over_claim(&tenant(), &name("demo"), last, c)
             .await
             .expect("an answer")
@@ -88,6 +94,7 @@ pub async fn one_of_many_concurrent_claims_gets_the_name(store: Store) {
     let ids: Vec<_> = (0..6).map(|_| TaskId::new()).collect();
     let claims = join_all(ids.iter().map(|id| records.take_over_from(first, *id))).await;
     let holder = records
+        .names()
         .find_name_holder(&tenant(), &name("demo"))
         .await
         .expect("a read")
@@ -108,7 +115,8 @@ pub async fn an_idempotency_key_identifies_its_request(store: Store) {
         let records = records.clone();
         async move {
             records
-                .claim_idempotency_key(&tenant(), key, body, id, n)
+                .idempotency()
+                .claim_key(&tenant(), key, body, id, n)
                 .await
                 .expect("an answer")
         }
@@ -124,7 +132,7 @@ pub async fn an_idempotency_key_identifies_its_request(store: Store) {
 
 pub async fn an_expired_idempotency_key_is_free_for_one_of_many_requests(store: Store) {
     let (records, tenant, old) = (Records::new(store.clone()), tenant(), TaskId::new());
-    let claim = |id| records.claim_idempotency_key(&tenant, "aa", "b0", id, 1);
+    let claim = |id| records.idempotency().claim_key(&tenant, "aa", "b0", id, 1);
     let earlier = IdempotencyClaim::Same {
         id: old,
         revision: 1,
@@ -186,6 +194,7 @@ pub async fn a_namespace_has_one_tenant(store: Store) {
         let (records, tenant) = (records.clone(), tenant.clone());
         async move {
             records
+                .namespaces()
                 .claim_namespace("shared", &tenant, now)
                 .await
                 .expect("an answer")
@@ -197,20 +206,23 @@ pub async fn a_namespace_has_one_tenant(store: Store) {
         claim(&b.name).await,
         NamespaceClaim::BeingClaimed(a.name.clone())
     );
-    records.put_tenant(&a).await.expect("a put");
+    records.access().put_tenant(&a).await.expect("a put");
     assert_eq!(claim(&b.name).await, NamespaceClaim::Taken(a.name.clone()));
     records
+        .namespaces()
         .release_namespace("shared", &b.name)
         .await
         .expect("done");
     assert_eq!(
         records
+            .namespaces()
             .find_namespace_holder("shared")
             .await
             .expect("a read"),
         Some(a.name.clone())
     );
     records
+        .namespaces()
         .release_namespace("shared", &a.name)
         .await
         .expect("done");
@@ -221,18 +233,21 @@ pub async fn a_claim_without_a_tenants_record_can_be_taken_over(store: Store) {
     let (records, now) = (Records::new(store), Timestamp::now());
     let (a, b) = (tenant_with("a", &["shared"]), tenant_with("b", &["shared"]));
     records
+        .namespaces()
         .claim_namespace("shared", &a.name, now)
         .await
         .expect("an answer");
     let later = now + CLAIM_TAKEOVER_AGE + CLAIM_TAKEOVER_AGE;
     let claim = records
+        .namespaces()
         .claim_namespace("shared", &b.name, later)
         .await
         .expect("an answer");
     assert_eq!(claim, NamespaceClaim::Claimed);
-    records.put_tenant(&b).await.expect("a put");
+    records.access().put_tenant(&b).await.expect("a put");
     // Claims with a tenant's record do not expire.
     let claim = records
+        .namespaces()
         .claim_namespace("shared", &a.name, later + CLAIM_TAKEOVER_AGE * 9)
         .await
         .expect("an answer");
@@ -247,7 +262,7 @@ pub async fn one_of_many_concurrent_claims_gets_the_namespace(store: Store) {
     let claims = join_all(
         names
             .iter()
-            .map(|name| records.claim_namespace("shared", name, now)),
+            .map(|name| records.namespaces().claim_namespace("shared", name, now)),
     )
     .await;
     let won = claims
@@ -264,7 +279,8 @@ pub async fn the_only_key_of_a_storage_stays_with_its_first_tenant(store: Store)
         let tenant = name.parse().expect("a label");
         answers.push(
             records
-                .claim_shared_storage(&tenant)
+                .shared_storage()
+                .claim(&tenant)
                 .await
                 .expect("an answer"),
         );

@@ -30,9 +30,12 @@ fn build_command(id: TaskId, content: &str) -> Command {
 }
 
 async fn seal(records: &Records) -> Result<usize, Error> {
-    records
-        .seal_plain_records(|file| file.content.replace(PASSWORD, "hidden"), identity)
-        .await
+    task_records::seal_plain_records(
+        records,
+        |file| file.content.replace(PASSWORD, "hidden"),
+        identity,
+    )
+    .await
 }
 
 async fn read_everything(store: &Store) -> String {
@@ -78,7 +81,7 @@ pub async fn plain_secrets_are_encrypted_wherever_the_first_attempt_stops(store:
         assert_eq!(read_live().await.as_ref(), Some(&live));
 
         let later = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(1);
-        records.sweep(later).await.expect("swept");
+        task_records::sweep(&records, later).await.expect("swept");
         let remains = records
             .read_command(&key(deleted.task), 1)
             .await

@@ -211,8 +211,8 @@ pub async fn the_error_about_a_corrupt_record_quotes_no_value(store: Store) {
 pub async fn an_invalid_record_does_not_hide_the_others(store: Store) {
     let records = Records::new(store.clone());
     let (tenant, token) = (Tenant::local(), token("a"));
-    records.put_tenant(&tenant).await.expect("a put");
-    records.put_token(&token).await.expect("a put");
+    records.access().put_tenant(&tenant).await.expect("a put");
+    records.access().put_token(&token).await.expect("a put");
     let task = TaskId::new();
     records
         .create_command(&Command {
@@ -233,8 +233,14 @@ pub async fn an_invalid_record_does_not_hide_the_others(store: Store) {
             .await
             .expect("a put");
     }
-    assert_eq!(records.list_tenants().await.expect("a list"), [tenant]);
-    assert_eq!(records.list_tokens().await.expect("a list"), [token]);
+    assert_eq!(
+        records.access().list_tenants().await.expect("a list"),
+        [tenant]
+    );
+    assert_eq!(
+        records.access().list_tokens().await.expect("a list"),
+        [token]
+    );
     let tenants = records
         .list_tenants_with_task_records()
         .await
@@ -267,7 +273,11 @@ pub async fn tasks_and_tenants_are_listed_in_pages(store: Store) {
             .await
             .expect("a put");
     }
-    records.put_tenant(&Tenant::local()).await.expect("a put");
+    records
+        .access()
+        .put_tenant(&Tenant::local())
+        .await
+        .expect("a put");
     let first = records
         .list_tasks(&tenant(), None, 4)
         .await
@@ -320,12 +330,13 @@ fn token(id: &str) -> Token {
 pub async fn access_records_can_be_stored_and_deleted(store: Store) {
     let records = Records::new(store);
     let tenant = Tenant::local();
-    records.put_tenant(&tenant).await.expect("a put");
+    records.access().put_tenant(&tenant).await.expect("a put");
     for id in ["b", "a"] {
-        records.put_token(&token(id)).await.expect("a put");
+        records.access().put_token(&token(id)).await.expect("a put");
     }
     assert_eq!(
         records
+            .access()
             .read_tenant(&tenant.name)
             .await
             .expect("a read")
@@ -333,14 +344,15 @@ pub async fn access_records_can_be_stored_and_deleted(store: Store) {
         Some(&tenant)
     );
     assert_eq!(
-        records.list_tenants().await.expect("a list"),
+        records.access().list_tenants().await.expect("a list"),
         std::slice::from_ref(&tenant)
     );
     assert_eq!(
-        records.list_tokens().await.expect("a list"),
+        records.access().list_tokens().await.expect("a list"),
         [token("a"), token("b")]
     );
     let ids: Vec<String> = records
+        .access()
         .list_token_changes()
         .await
         .expect("a list")
@@ -349,14 +361,30 @@ pub async fn access_records_can_be_stored_and_deleted(store: Store) {
         .collect();
     assert_eq!(ids, ["a", "b"]);
     assert_eq!(
-        records.list_tenant_changes().await.expect("a list")[0].0,
+        records
+            .access()
+            .list_tenant_changes()
+            .await
+            .expect("a list")[0]
+            .0,
         tenant.name
     );
-    records.delete_token("a").await.expect("a delete");
-    records.delete_tenant(&tenant.name).await.expect("a delete");
-    assert_eq!(records.read_token("a").await.expect("a read"), None);
+    records.access().delete_token("a").await.expect("a delete");
+    records
+        .access()
+        .delete_tenant(&tenant.name)
+        .await
+        .expect("a delete");
     assert_eq!(
-        records.read_tenant(&tenant.name).await.expect("a read"),
+        records.access().read_token("a").await.expect("a read"),
+        None
+    );
+    assert_eq!(
+        records
+            .access()
+            .read_tenant(&tenant.name)
+            .await
+            .expect("a read"),
         None
     );
     records.check_ready().await.expect("the store answers");
@@ -380,11 +408,19 @@ pub async fn a_token_id_cannot_be_a_path(store: Store) {
         &endless,
     ] {
         assert_eq!(
-            records.read_token(id).await.expect("no such token"),
+            records
+                .access()
+                .read_token(id)
+                .await
+                .expect("no such token"),
             None,
             "{id}"
         );
-        records.delete_token(id).await.expect("no such token");
+        records
+            .access()
+            .delete_token(id)
+            .await
+            .expect("no such token");
     }
     assert!(
         store

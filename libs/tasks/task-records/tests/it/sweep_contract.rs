@@ -16,15 +16,18 @@ use crate::records_contract::{command, key, last_revision, name, outcome, tenant
 type Store = Arc<dyn Blobs>;
 
 async fn sweep_in_days(records: &Records, days: i64) -> SweepReport {
-    records
-        .sweep(Timestamp::now() + SignedDuration::from_hours(days * 24))
-        .await
-        .expect("a sweep")
+    task_records::sweep(
+        records,
+        Timestamp::now() + SignedDuration::from_hours(days * 24),
+    )
+    .await
+    .expect("a sweep")
 }
 
 pub async fn a_task_that_was_never_processed_is_deleted_after_seven_days(store: Store) {
     let (records, id) = (Records::new(store), TaskId::new());
     records
+        .names()
         .claim_name(&tenant(), &name("demo"), id)
         .await
         .expect("a claim");
@@ -53,6 +56,7 @@ pub async fn a_task_that_was_never_processed_is_deleted_after_seven_days(store: 
     );
     assert_eq!(last_revision(&records, &key(id)).await, None);
     let again = records
+        .names()
         .claim_name(&tenant(), &name("demo"), TaskId::new())
         .await
         .expect("a claim");
@@ -62,6 +66,7 @@ pub async fn a_task_that_was_never_processed_is_deleted_after_seven_days(store: 
 pub async fn a_task_that_runs_for_weeks_is_kept(store: Store) {
     let (records, id) = (Records::new(store), TaskId::new());
     records
+        .names()
         .claim_name(&tenant(), &name("demo"), id)
         .await
         .expect("a claim");
@@ -106,15 +111,13 @@ pub async fn commands_whose_messages_are_lost_are_reported(store: Store) {
         .await
         .expect("a put");
     assert_eq!(
-        records
-            .sweep(Timestamp::now())
+        task_records::sweep(&records, Timestamp::now())
             .await
             .expect("a sweep")
             .lost_commands,
         []
     );
-    let later = records
-        .sweep(Timestamp::now() + SignedDuration::from_mins(11))
+    let later = task_records::sweep(&records, Timestamp::now() + SignedDuration::from_mins(11))
         .await
         .expect("a sweep");
     assert_eq!(later.lost_commands, [(key(id), vec![2, 3, 5])]);
@@ -156,16 +159,14 @@ pub async fn a_deletion_that_stopped_is_reported_until_it_ends(store: Store) {
         .expect("a put");
     let in_minutes = |minutes| Timestamp::now() + SignedDuration::from_mins(minutes);
     assert_eq!(
-        records
-            .sweep(in_minutes(9))
+        task_records::sweep(&records, in_minutes(9))
             .await
             .expect("a sweep")
             .lost_commands,
         []
     );
     assert_eq!(
-        records
-            .sweep(in_minutes(11))
+        task_records::sweep(&records, in_minutes(11))
             .await
             .expect("a sweep")
             .lost_commands,
@@ -241,12 +242,11 @@ pub async fn a_waiting_deletion_is_kept(store: Store) {
 pub async fn idempotency_keys_are_deleted_after_a_day(store: Store) {
     let (records, id) = (Records::new(store), TaskId::new());
     let tenant = tenant();
-    let ask = |id| records.claim_idempotency_key(&tenant, "aa", "b0", id, 1);
+    let ask = |id| records.idempotency().claim_key(&tenant, "aa", "b0", id, 1);
     assert_eq!(ask(id).await.expect("an answer"), IdempotencyClaim::New);
     let hours = |n| Timestamp::now() + SignedDuration::from_hours(n);
     assert_eq!(
-        records
-            .sweep(hours(23))
+        task_records::sweep(&records, hours(23))
             .await
             .expect("a sweep")
             .idempotency_keys,
@@ -257,8 +257,7 @@ pub async fn idempotency_keys_are_deleted_after_a_day(store: Store) {
         IdempotencyClaim::Same { id, revision: 1 }
     );
     assert_eq!(
-        records
-            .sweep(hours(25))
+        task_records::sweep(&records, hours(25))
             .await
             .expect("a sweep")
             .idempotency_keys,
@@ -273,10 +272,12 @@ pub async fn idempotency_keys_are_deleted_after_a_day(store: Store) {
 pub async fn a_name_without_a_task_is_released(store: Store) {
     let (records, [lost, kept]) = (Records::new(store), [TaskId::new(), TaskId::new()]);
     records
+        .names()
         .claim_name(&tenant(), &name("lost"), lost)
         .await
         .expect("a claim");
     records
+        .names()
         .claim_name(&tenant(), &name("kept"), kept)
         .await
         .expect("a claim");
@@ -298,6 +299,7 @@ pub async fn a_name_without_a_task_is_released(store: Store) {
     ] {
         assert_eq!(
             records
+                .names()
                 .claim_name(&tenant(), &name(text), other)
                 .await
                 .expect("a claim"),

@@ -34,6 +34,7 @@ async fn store(pages: &mut UsagePages, records: &Records, pod: &PodUsage) {
 
 async fn count_minutes(records: &Records, day: &str) -> i64 {
     let pods = records
+        .usage()
         .read_usage(find_day(at(&format!("{day}T00:00"))), None)
         .await
         .expect("read");
@@ -200,7 +201,9 @@ async fn the_page_of_a_purged_tenant_with_a_running_pod_does_not_return() {
         .expect("closed");
     assert_eq!(count_minutes(&records, "01").await, 30);
 
-    records.erase_tenant(&pod.tenant).await.expect("erased");
+    task_records::erase_tenant(&records, &pod.tenant)
+        .await
+        .expect("erased");
     pages
         .write_due(&records, at("01T11:00"), WriteMode::Last)
         .await

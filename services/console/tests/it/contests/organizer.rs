@@ -35,9 +35,13 @@ impl Organizer {
         let (for_frames, embed_token) =
             issue_token(tenant.name.clone(), [Scope::Read], None, String::new());
         let access = async |records: Records| {
-            records.put_tenant(&tenant).await.expect("stored");
-            records.put_token(&own).await.expect("stored");
-            records.put_token(&for_frames).await.expect("stored");
+            records.access().put_tenant(&tenant).await.expect("stored");
+            records.access().put_token(&own).await.expect("stored");
+            records
+                .access()
+                .put_token(&for_frames)
+                .await
+                .expect("stored");
             Access::require_tokens(records, &Secret::from(ADMIN_TOKEN.to_owned()))
         };
         Self {

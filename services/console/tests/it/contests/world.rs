@@ -85,8 +85,8 @@ impl World {
         };
         let (token, secret) = issue_token(tenant.name.clone(), [Scope::Read], None, String::new());
         let access = async |records: Records| {
-            records.put_tenant(&tenant).await.expect("stored");
-            records.put_token(&token).await.expect("stored");
+            records.access().put_tenant(&tenant).await.expect("stored");
+            records.access().put_token(&token).await.expect("stored");
             tokens(records).await
         };
         Self::create(access, secret).await

@@ -37,7 +37,7 @@ impl HiddenReads {
         let detail = format!("round {}", contest.gate.round);
         let entry =
             caller.describe_change("contest.hidden_exported", &contest.definition.name, &detail);
-        records.add_audit_entry(&entry).await?;
+        records.audit_log().add_entry(&entry).await?;
 
         self.0.lock().insert(key, Instant::now());
         Ok(())

@@ -4,15 +4,56 @@ mod audit_log;
 mod dead_letters;
 mod extra_kinds;
 mod namespaces;
+mod owned_namespaces;
 mod remains;
 mod tenant_purge;
 mod tenant_use;
 mod tenants;
 mod tokens;
 
+use std::sync::Arc;
+
+use bootstrap::{ApplierClient, Context};
+use contest_records::CatalogLog;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::EntrypointService;
+use self::{namespaces::TenantRegistry, remains::TenantRetirement, tenant_purge::TenantPurger};
+use crate::{EntrypointService, task_writer::TaskWriter};
+
+/// The jobs that create, delete and purge tenants.
+pub struct TenantAdministration {
+    registry: TenantRegistry,
+    retirement: Arc<TenantRetirement>,
+    /// Also works in the background.
+    pub purger: TenantPurger,
+}
+
+impl TenantAdministration {
+    /// Creates the jobs, which share one copy of the catalog of contests.
+    pub fn new(context: &Context, applier: &ApplierClient, writer: Arc<TaskWriter>) -> Self {
+        let catalog = Arc::new(CatalogLog::new(&context.contest_records()));
+        let retirement = Arc::new(TenantRetirement {
+            context: context.clone(),
+            applier: applier.clone(),
+            catalog: catalog.clone(),
+        });
+
+        Self {
+            registry: TenantRegistry {
+                records: context.records.clone(),
+                retirement: retirement.clone(),
+            },
+            purger: TenantPurger {
+                context: context.clone(),
+                applier: applier.clone(),
+                catalog,
+                retirement: retirement.clone(),
+                writer,
+            },
+            retirement,
+        }
+    }
+}
 
 /// Returns the administrative routes. All require the scope `admin`.
 pub fn routes() -> OpenApiRouter<EntrypointService> {

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use axum::http::StatusCode;
-use bootstrap::{Caller, HttpError, state_log, trace};
+use bootstrap::{ApplierClient, Caller, Context, HttpError, state_log, trace};
 use jiff::Timestamp;
 use messaging::{Route, topology::CONFIRM_TIMEOUT};
 use task_history::{COMMAND_HEADER, to_message};
@@ -11,8 +11,8 @@ use task_model::{Action, Command, Options, Revision, TaskId, TaskName, api::Acce
 use tracing::Span;
 
 use crate::{
-    EntrypointService,
     request_files::{process_files, redact_files},
+    unpublished::UnpublishedCommands,
 };
 
 /// Maximum size of the copy of a command in its message. All headers must fit into one frame of AMQP.
@@ -62,7 +62,23 @@ impl Origin {
     }
 }
 
-impl EntrypointService {
+/// Stores and publishes commands.
+pub struct CommandSender {
+    context: Context,
+    applier: ApplierClient,
+    unpublished: UnpublishedCommands,
+}
+
+impl CommandSender {
+    /// Creates a sender that follows no unpublished command yet.
+    pub fn new(context: &Context, applier: &ApplierClient) -> Self {
+        Self {
+            context: context.clone(),
+            applier: applier.clone(),
+            unpublished: UnpublishedCommands::default(),
+        }
+    }
+
     /// Stores a command, with its Secrets encrypted. Returns `false` if another command has its number.
     pub async fn store_command(&self, command: &Command) -> Result<bool, HttpError> {
         self.unpublished

@@ -18,6 +18,7 @@ use crate::{
     error_responses::{AmbiguousId, BodyErrors, ManifestErrors},
     read::take_files,
     request_files::{process_files, read_files, redact_files},
+    task_reads::read_recent_history,
 };
 
 /// Query parameters of `POST /yaml/{id}/comparison`.
@@ -69,7 +70,7 @@ pub async fn compare_files(
 
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
     let sent = read_files(request).await?;
-    let (history, last) = service.read_recent_history(&key).await?;
+    let (history, last) = read_recent_history(&service.context, &key).await?;
     let Some(command) = history.command(revision).await? else {
         return Err(HttpError::not_found(format!(
             "revision {revision} not found; the latest is {}",

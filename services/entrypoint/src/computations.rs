@@ -10,7 +10,7 @@ use axum::{
     response::Response,
 };
 use bootstrap::{
-    Caller, HttpError,
+    Caller, Context, HttpError,
     http::{Path, Query},
 };
 use computation::{
@@ -23,6 +23,7 @@ use task_model::{
     access::Scope, api::Accepted, record::Ending,
 };
 
+pub use self::command_runs::CommandRunWriter;
 use self::{
     body::{AnyComputation, ComputationForm, SentComputation, read_computation},
     command_runs::Place,
@@ -40,6 +41,7 @@ use crate::{
     read::take_files,
     submit::NewTask,
     target::resolve_target,
+    task_reads::{read_history, read_recent_history, task_finder},
 };
 
 /// Run a computation
@@ -91,10 +93,10 @@ pub async fn run_computation(
                 last: None,
                 is_dry_run: query.dry_run,
             };
-            Box::pin(service.write_command_run(*sent, place)).await?
+            Box::pin(service.command_runs.write_command_run(*sent, place)).await?
         }
         SentComputation::Programs(computation) => {
-            let computation = service.choose_servers(*computation, &[]);
+            let computation = choose_servers(&service.context, *computation, &[]);
             accept_files(write_manifests(&computation), &computation, tenant)?
         }
     };
@@ -108,17 +110,18 @@ pub async fn run_computation(
         secrets,
     };
     let response = if query.dry_run {
-        service.plan_task(&origin.caller, task).await
+        service.writer.plan_task(&origin.caller, task).await
     } else {
         service
+            .writer
             .store_task(&origin, task)
             .await
             .map(respond_accepted)
     };
     match response {
-        Err(error) if error.code() == "name-taken" => Err(service
-            .explain_taken_name(error, &origin.caller, &name)
-            .await),
+        Err(error) if error.code() == "name-taken" => {
+            Err(explain_taken_name(&service.context, error, &origin.caller, &name).await)
+        }
         response => response,
     }
 }
@@ -169,7 +172,7 @@ pub async fn rerun_computation(
     let computation_hash = Some(hash_sent_computation(&sent));
     let tenant = &origin.caller.tenant;
 
-    let (history, command) = service.read_recent_history(&key).await?;
+    let (history, command) = read_recent_history(&service.context, &key).await?;
     let last = read_last_run(&history, command.clone(), &sent).await?;
 
     let mut secrets = None;
@@ -190,13 +193,12 @@ pub async fn rerun_computation(
                 last: Some((&key, &last)),
                 is_dry_run: query.dry_run,
             };
-            Box::pin(service.write_command_run(*sent, place)).await?
+            Box::pin(service.command_runs.write_command_run(*sent, place)).await?
         }
         SentComputation::Programs(computation) => {
-            let computation = service.choose_servers(*computation, &last);
-            let after_workers = service
-                .has_completed_splitter(&key, &history, &computation.name)
-                .await?;
+            let computation = choose_servers(&service.context, *computation, &last);
+            let after_workers =
+                has_completed_splitter(&service.context, &key, &history, &computation.name).await?;
             // Used only if something has changed since the last run. Must then differ from the texts of all earlier
             // runs, because Marea never repeats a Job.
             let start = JobStart {
@@ -218,9 +220,13 @@ pub async fn rerun_computation(
         ..NextCommand::new(action, options, &headers)?
     };
     if query.dry_run {
-        return service.plan_command(&origin.caller, &key, next).await;
+        return service
+            .writer
+            .plan_command(&origin.caller, &key, next)
+            .await;
     }
     service
+        .writer
         .add_command(&origin, &key, next)
         .await
         .map(respond_accepted)
@@ -247,68 +253,65 @@ fn invalid_computation(problems: Vec<Problem>) -> HttpError {
     HttpError::bad_request("invalid-json", first.unwrap_or_default()).with_problems(problems)
 }
 
-impl EntrypointService {
-    /// Chooses the servers of a computation that names none, from those of this installation. The manifests contain the
-    /// choice, so a revert uses the same servers.
-    fn choose_servers(&self, computation: Computation, last: &[SourceFile]) -> Computation {
-        let offered = TaskServer::ALL
-            .into_iter()
-            .filter(|server| self.context.platform.offers(*server));
-        computation.choose_needs(offered, last)
+/// Chooses the servers of a computation that names none, from those of this installation. The manifests contain the
+/// choice, so a revert uses the same servers.
+fn choose_servers(context: &Context, computation: Computation, last: &[SourceFile]) -> Computation {
+    let offered = TaskServer::ALL
+        .into_iter()
+        .filter(|server| context.platform.offers(*server));
+    computation.choose_needs(offered, last)
+}
+
+/// Returns the error about a taken name with the route that runs a computation again. The original error names the
+/// route for manifests.
+async fn explain_taken_name(
+    context: &Context,
+    error: HttpError,
+    caller: &Caller,
+    name: &TaskName,
+) -> HttpError {
+    let Ok(key) = task_finder(context, &caller.tenant.name)
+        .find(name.as_str())
+        .await
+    else {
+        return error;
+    };
+    // The name may have been claimed by a request that has not stored its task.
+    if read_history(&context.records, &key).await.is_err() {
+        return error;
     }
 
-    /// Returns the error about a taken name with the route that runs a computation again. The original error names the
-    /// route for manifests.
-    async fn explain_taken_name(
-        &self,
-        error: HttpError,
-        caller: &Caller,
-        name: &TaskName,
-    ) -> HttpError {
-        let Ok(key) = self
-            .task_finder(&caller.tenant.name)
-            .find(name.as_str())
-            .await
-        else {
-            return error;
-        };
-        // The name may have been claimed by a request that has not stored its task.
-        if self.read_history(&key).await.is_err() {
-            return error;
+    let id = key.id;
+    let detail = format!(
+        "task {id} already has the name `{name}`; run it again with PUT /swj/{id}, choose another name, or delete \
+         the task first"
+    );
+    let problem = Problem::error("name_taken", detail.clone()).at("name");
+    HttpError::conflict("name-taken", detail)
+        .with_problems(vec![problem])
+        .with_task(id)
+}
+
+/// Returns true if a splitter of the task has completed. The queue of its pieces exists then.
+async fn has_completed_splitter(
+    context: &Context,
+    key: &TaskKey,
+    history: &History<'_>,
+    name: &TaskName,
+) -> Result<bool, HttpError> {
+    let mut outcomes = RecordReader::for_outcomes(history);
+    for (revision, _) in history.existing_records_below(Revision::MAX) {
+        let outcome = outcomes.read(revision).await?;
+        if outcome
+            .is_some_and(|outcome| outcome.live.is_some() || has_split(name, &outcome.objects))
+        {
+            return Ok(true);
         }
-
-        let id = key.id;
-        let detail = format!(
-            "task {id} already has the name `{name}`; run it again with PUT /swj/{id}, choose another name, or delete \
-             the task first"
-        );
-        let problem = Problem::error("name_taken", detail.clone()).at("name");
-        HttpError::conflict("name-taken", detail)
-            .with_problems(vec![problem])
-            .with_task(id)
     }
 
-    /// Returns true if a splitter of the task has completed. The queue of its pieces exists then.
-    async fn has_completed_splitter(
-        &self,
-        key: &TaskKey,
-        history: &History<'_>,
-        name: &TaskName,
-    ) -> Result<bool, HttpError> {
-        let mut outcomes = RecordReader::for_outcomes(history);
-        for (revision, _) in history.existing_records_below(Revision::MAX) {
-            let outcome = outcomes.read(revision).await?;
-            if outcome
-                .is_some_and(|outcome| outcome.live.is_some() || has_split(name, &outcome.objects))
-            {
-                return Ok(true);
-            }
-        }
-
-        // A run in progress has no outcome yet.
-        let status = self.context.states.read_recent_status(key).await?;
-        Ok(status.is_some_and(|status| has_split(name, &status.objects)))
-    }
+    // A run in progress has no outcome yet.
+    let status = context.states.read_recent_status(key).await?;
+    Ok(status.is_some_and(|status| has_split(name, &status.objects)))
 }
 
 /// Returns the manifests of the last run; none if the stored result of a joiner may belong to others, so that the

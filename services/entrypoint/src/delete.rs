@@ -61,9 +61,10 @@ pub async fn delete_task(
     let next = NextCommand::new(Action::Delete, options, &headers)?;
 
     if query.dry_run {
-        return service.plan_command(&caller, &key, next).await;
+        return service.writer.plan_command(&caller, &key, next).await;
     }
     service
+        .writer
         .add_command(&Origin::new(caller, &headers), &key, next)
         .await
         .map(respond_accepted)

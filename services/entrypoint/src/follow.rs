@@ -20,7 +20,7 @@ use task_model::{
     provenance::{MAX_PROVENANCE_BYTES, is_commit_id},
 };
 
-use crate::{EntrypointService, error_responses::AmbiguousId};
+use crate::{EntrypointService, error_responses::AmbiguousId, task_reads::read_recent_history};
 
 /// Get the followed repository
 ///
@@ -110,7 +110,7 @@ pub async fn report_follow(
         .task_finder(&caller.tenant.name)
         .find_to_change(&id)
         .await?;
-    let (_, last) = service.read_recent_history(&key).await?;
+    let (_, last) = read_recent_history(&service.context, &key).await?;
     if last.action == Action::Delete {
         return Err(HttpError::conflict(
             "rolled-back",

@@ -3,9 +3,9 @@
 use bootstrap::HttpError;
 use sha2::{Digest, Sha256};
 use task_model::{Options, Revision, SourceFile, TaskId, TenantName};
-use task_records::IdempotencyClaim;
+use task_records::{IdempotencyClaim, Records};
 
-use crate::{EntrypointService, request_files::hash_files};
+use crate::request_files::hash_files;
 
 /// Task id and revision number that belong to an idempotency key.
 pub struct IdempotencyBinding {
@@ -39,39 +39,34 @@ pub fn explain_removed_request() -> HttpError {
     HttpError::unprocessable("idempotency-key-reused", detail)
 }
 
-impl EntrypointService {
-    /// Returns the task id and revision number that belong to a key: the given ones for a new key, otherwise those of
-    /// the first request.
-    pub async fn bind_idempotency_key(
-        &self,
-        tenant: &TenantName,
-        key: &str,
-        digest: &str,
-        task: TaskId,
-        revision: Revision,
-    ) -> Result<IdempotencyBinding, HttpError> {
-        match self
-            .context
-            .records
-            .idempotency()
-            .claim_key(tenant, &hash_key(key), digest, task, revision)
-            .await?
-        {
-            IdempotencyClaim::New => Ok(IdempotencyBinding {
-                task,
-                revision,
-                is_repeated: false,
-            }),
-            IdempotencyClaim::Same { id, revision } => Ok(IdempotencyBinding {
-                task: id,
-                revision,
-                is_repeated: true,
-            }),
-            IdempotencyClaim::OtherRequest => {
-                let detail =
-                    "the Idempotency-Key was already used for another request; use a new one";
-                Err(HttpError::unprocessable("idempotency-key-reused", detail))
-            }
+/// Returns the task id and revision number that belong to a key: the given ones for a new key, otherwise those of
+/// the first request.
+pub async fn bind_idempotency_key(
+    records: &Records,
+    tenant: &TenantName,
+    key: &str,
+    digest: &str,
+    task: TaskId,
+    revision: Revision,
+) -> Result<IdempotencyBinding, HttpError> {
+    match records
+        .idempotency()
+        .claim_key(tenant, &hash_key(key), digest, task, revision)
+        .await?
+    {
+        IdempotencyClaim::New => Ok(IdempotencyBinding {
+            task,
+            revision,
+            is_repeated: false,
+        }),
+        IdempotencyClaim::Same { id, revision } => Ok(IdempotencyBinding {
+            task: id,
+            revision,
+            is_repeated: true,
+        }),
+        IdempotencyClaim::OtherRequest => {
+            let detail = "the Idempotency-Key was already used for another request; use a new one";
+            Err(HttpError::unprocessable("idempotency-key-reused", detail))
         }
     }
 }

@@ -22,6 +22,7 @@ use crate::{
     plan::DryRunResult,
     read::take_files,
     request_files::process_files,
+    task_reads::{check_key, read_recent_history},
 };
 
 /// Each image is compared with each container of the task.
@@ -98,7 +99,7 @@ pub async fn replace_images(
         .find_to_change(&id)
         .await?;
 
-    let (history, _) = service.read_recent_history(&key).await?;
+    let (history, _) = read_recent_history(&service.context, &key).await?;
     let newest = history.accepted_below(Revision::MAX).first().copied();
     let base = query
         .revision
@@ -108,7 +109,7 @@ pub async fn replace_images(
     if !history.is_accepted(base).await? {
         return Err(no_such_revision());
     }
-    service.check_key(&key, base).await?;
+    check_key(&service.context.records, &key, base).await?;
 
     let (source, _) = history
         .follow_reverts(history.command(base).await?.ok_or_else(no_such_revision)?)
@@ -127,9 +128,10 @@ pub async fn replace_images(
     )?;
 
     if query.dry_run {
-        return service.plan_command(&caller, &key, next).await;
+        return service.writer.plan_command(&caller, &key, next).await;
     }
     service
+        .writer
         .add_command(&Origin::new(caller, &headers), &key, next)
         .await
         .map(respond_accepted)

@@ -22,6 +22,7 @@ mod history;
 mod idempotency;
 mod images;
 mod lasting_options;
+mod lifetime;
 mod lookup;
 mod names;
 mod next_command;
@@ -40,12 +41,15 @@ mod reserved_tenants;
 mod result;
 mod retention;
 mod run_progress;
+mod run_reader;
 mod runs;
 mod secrets;
 mod sessions;
 mod submit;
 mod sweep;
 mod target;
+mod task_reads;
+mod task_writer;
 mod unpublished;
 mod uploads;
 mod usage;
@@ -54,13 +58,21 @@ mod visible;
 use std::{collections::BTreeMap, net::SocketAddr, ops::Deref, sync::Arc};
 
 use bootstrap::{ApplierClient, Context, Secret, http::App, listen, serve};
-use contest_records::CatalogLog;
 use task_history::TaskFinder;
 use task_model::TenantName;
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use crate::sessions::Sessions;
+use crate::{
+    admin::TenantAdministration,
+    command::CommandSender,
+    computations::CommandRunWriter,
+    quota::TaskQuotas,
+    run_reader::RunReader,
+    sessions::Sessions,
+    task_writer::TaskWriter,
+    usage::{Accounting, Budgets},
+};
 pub use crate::{
     notifications::HostPattern,
     retention::KeptTime,
@@ -142,19 +154,17 @@ bootstrap::settings! {
 #[derive(Clone)]
 struct EntrypointService(Arc<ServiceParts>);
 
+/// The jobs of the service, and what handlers use directly.
 struct ServiceParts {
     context: Context,
     applier: ApplierClient,
-    catalog: CatalogLog,
     targets: Vec<String>,
-    runner_image: String,
-    spot_workers: bool,
-    known_tasks: quota::KnownTasks,
-    unpublished: unpublished::UnpublishedCommands,
-    meter: usage::Meter,
-    prices: Prices,
-    currency: String,
-    known_costs: usage::KnownCosts,
+    writer: Arc<TaskWriter>,
+    quotas: Arc<TaskQuotas>,
+    accounting: Arc<Accounting>,
+    runs: RunReader,
+    command_runs: CommandRunWriter,
+    admin: TenantAdministration,
     sessions: Option<Sessions>,
     sender: notifications::Sender,
     audited_reads: lookup::AuditedReads,
@@ -163,33 +173,34 @@ struct ServiceParts {
 impl EntrypointService {
     fn new(context: &Context, config: &Config) -> Self {
         let applier = ApplierClient::new(&config.applier_url, &context.internal_token);
-        let targets = config.targets.keys().cloned().collect();
+        let quotas = Arc::new(TaskQuotas::new(context.records.clone()));
+        let accounting = Arc::new(Accounting::new(context, config));
+        let writer = Arc::new(TaskWriter {
+            context: context.clone(),
+            applier: applier.clone(),
+            commands: CommandSender::new(context, &applier),
+            quotas: quotas.clone(),
+            budgets: Budgets::new(accounting.clone()),
+        });
 
         Self(Arc::new(ServiceParts {
             context: context.clone(),
-            applier,
-            catalog: CatalogLog::new(&context.contest_records()),
-            targets,
-            runner_image: config.runner_image.clone(),
-            spot_workers: config.spot_workers,
-            known_tasks: quota::KnownTasks::default(),
-            unpublished: unpublished::UnpublishedCommands::default(),
-            meter: usage::Meter::new(context.records.clone()),
-            prices: config.prices.clone(),
-            currency: config.currency.clone(),
-            known_costs: usage::KnownCosts::default(),
+            targets: config.targets.keys().cloned().collect(),
+            runs: RunReader::new(context, &applier),
+            command_runs: CommandRunWriter::new(context, &applier, config),
+            admin: TenantAdministration::new(context, &applier, writer.clone()),
             sessions: Sessions::new(context, config),
             sender: notifications::Sender::new(&context.records, &config.notify_hosts),
             audited_reads: lookup::AuditedReads::default(),
+            applier,
+            writer,
+            quotas,
+            accounting,
         }))
     }
 
     fn task_finder<'a>(&'a self, tenant: &'a TenantName) -> TaskFinder<'a> {
-        TaskFinder {
-            records: &self.context.records,
-            states: &*self.context.states,
-            tenant,
-        }
+        task_reads::task_finder(&self.context, tenant)
     }
 }
 
@@ -264,8 +275,12 @@ pub async fn run(
         shutdown.clone(),
     ));
     let service = EntrypointService::new(&context, &config);
-    let expiring = Box::pin(service.expire_regularly(&shutdown));
-    let purging = Box::pin(service.finish_deletions_regularly(&shutdown));
+    let expiring = Box::pin(expiry::expire_regularly(
+        &context,
+        &service.writer,
+        &shutdown,
+    ));
+    let purging = Box::pin(service.admin.purger.finish_deletions_regularly(&shutdown));
     let reporting = Box::pin(command_reports::report_regularly(
         &context.records,
         &shutdown,

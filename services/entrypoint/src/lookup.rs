@@ -8,7 +8,7 @@ use std::{
 
 use axum::{Json, extract::State};
 use bootstrap::{
-    Caller, HttpError,
+    Caller, Context, HttpError,
     http::{
         Json as Body, Path, Query,
         error_responses::{Denied, Invalid, RefusedBody},
@@ -23,9 +23,14 @@ use task_model::{
     access::Scope,
     api::{Capabilities, LookupAnswer, LookupRequest},
 };
+use task_records::Records;
 use utoipa::IntoParams;
 
-use crate::{EntrypointService, parameters::parse_options};
+use crate::{
+    EntrypointService,
+    parameters::parse_options,
+    task_reads::{read_recent_history, task_finder},
+};
 
 /// Time for which further reads of a Secret by the same caller and task leave no line in the audit log.
 const AUDIT_PAUSE: Duration = Duration::from_hours(1);
@@ -67,7 +72,8 @@ pub async fn read_capabilities(
     Query(query): Query<ChartQuery>,
 ) -> Result<Json<Capabilities>, HttpError> {
     caller.require_scope(Scope::Write)?;
-    let chart = service.find_chart_context(&caller, &name, query).await?;
+    let chart =
+        find_chart_context(&service.context, &service.targets, &caller, &name, query).await?;
 
     read_answer(
         service
@@ -116,7 +122,8 @@ pub async fn look_up(
         return Err(HttpError::bad_request("invalid-json", detail));
     }
 
-    let chart = service.find_chart_context(&caller, &name, query).await?;
+    let chart =
+        find_chart_context(&service.context, &service.targets, &caller, &name, query).await?;
     let lookup = InternalLookup {
         chart,
         request,
@@ -130,57 +137,59 @@ pub async fn look_up(
         .iter()
         .any(|object| manifests::redact(object) != *object);
     if has_secret_values {
-        service.audit_read(&caller, &lookup).await?;
+        service
+            .audited_reads
+            .audit_read(&service.context.records, &caller, &lookup)
+            .await?;
     }
     Ok(Json(answer))
 }
 
-impl EntrypointService {
-    async fn find_chart_context(
-        &self,
-        caller: &Caller,
-        name: &str,
-        query: ChartQuery,
-    ) -> Result<ChartContext, HttpError> {
-        let name: TaskName = name
-            .parse()
-            .map_err(|_| HttpError::invalid_parameter("id", "expected the name of a task"))?;
-        let target = parse_options(
-            OnFailure::Keep,
-            None,
-            query.target.as_deref(),
-            &self.targets,
-        )?
-        .target;
-        let mut chart = ChartContext {
-            tenant: (*caller.tenant).clone(),
-            task: None,
-            name,
-            target,
-        };
+async fn find_chart_context(
+    context: &Context,
+    targets: &[String],
+    caller: &Caller,
+    name: &str,
+    query: ChartQuery,
+) -> Result<ChartContext, HttpError> {
+    let name: TaskName = name
+        .parse()
+        .map_err(|_| HttpError::invalid_parameter("id", "expected the name of a task"))?;
+    let target = parse_options(OnFailure::Keep, None, query.target.as_deref(), targets)?.target;
+    let mut chart = ChartContext {
+        tenant: (*caller.tenant).clone(),
+        task: None,
+        name,
+        target,
+    };
 
-        let Some(key) = self
-            .task_finder(&caller.tenant.name)
-            .find_named(&chart.name)
-            .await?
-        else {
-            return Ok(chart);
-        };
-        let (history, last) = match self.read_recent_history(&key).await {
-            Err(error) if error.status() == axum::http::StatusCode::NOT_FOUND => return Ok(chart),
-            read => read?,
-        };
-        if last.action != Action::Delete {
-            chart.task = Some(key.id);
-            if chart.target.is_empty() {
-                chart.target = history.read_target(&last).await?;
-            }
+    let Some(key) = task_finder(context, &caller.tenant.name)
+        .find_named(&chart.name)
+        .await?
+    else {
+        return Ok(chart);
+    };
+    let (history, last) = match read_recent_history(context, &key).await {
+        Err(error) if error.status() == axum::http::StatusCode::NOT_FOUND => return Ok(chart),
+        read => read?,
+    };
+    if last.action != Action::Delete {
+        chart.task = Some(key.id);
+        if chart.target.is_empty() {
+            chart.target = history.read_target(&last).await?;
         }
-        Ok(chart)
     }
+    Ok(chart)
+}
 
+impl AuditedReads {
     /// Records the read of a Secret. If that fails, the caller does not get the Secret.
-    async fn audit_read(&self, caller: &Caller, lookup: &InternalLookup) -> Result<(), HttpError> {
+    async fn audit_read(
+        &self,
+        records: &Records,
+        caller: &Caller,
+        lookup: &InternalLookup,
+    ) -> Result<(), HttpError> {
         let InternalLookup { chart, request, .. } = lookup;
         let subject = format!("{}/{}", request.namespace, request.name);
         let read = format!(
@@ -188,7 +197,7 @@ impl EntrypointService {
             caller.tenant.name, caller.actor, chart.name, chart.target
         );
         {
-            let mut audited = self.audited_reads.0.lock();
+            let mut audited = self.0.lock();
             audited.retain(|_, time| time.elapsed() < AUDIT_PAUSE);
             if audited.contains_key(&read) {
                 return Ok(());
@@ -200,8 +209,8 @@ impl EntrypointService {
             &subject,
             &format!("for the chart of task {}", chart.name),
         );
-        self.context.records.audit_log().add_entry(&entry).await?;
-        self.audited_reads.0.lock().insert(read, Instant::now());
+        records.audit_log().add_entry(&entry).await?;
+        self.0.lock().insert(read, Instant::now());
         Ok(())
     }
 }

@@ -6,9 +6,7 @@ use bootstrap::HttpError;
 use jiff::Timestamp;
 use task_history::History;
 use task_model::{Problem, TaskId, TaskKey, TaskName, TenantName};
-use task_records::{CLAIM_TAKEOVER_AGE, NameClaim};
-
-use crate::EntrypointService;
+use task_records::{CLAIM_TAKEOVER_AGE, NameClaim, Records};
 
 /// Returns true if the name looks generated. Generated names are not claimed, because their twelve random digits come
 /// from the task's id.
@@ -30,112 +28,106 @@ enum NameUse {
     AbandonedClaim(u32),
 }
 
-impl EntrypointService {
-    /// Returns the requested name after claiming it, or a generated one.
-    pub async fn claim_task_name(
-        &self,
-        tenant: &TenantName,
-        requested: Option<TaskName>,
-        id: TaskId,
-    ) -> Result<TaskName, HttpError> {
-        let Some(name) = requested else {
-            return Ok(TaskName::generated(id));
-        };
-        check_not_reserved(&name)?;
+/// Returns the requested name after claiming it, or a generated one.
+pub async fn claim_task_name(
+    records: &Records,
+    tenant: &TenantName,
+    requested: Option<TaskName>,
+    id: TaskId,
+) -> Result<TaskName, HttpError> {
+    let Some(name) = requested else {
+        return Ok(TaskName::generated(id));
+    };
+    check_not_reserved(&name)?;
 
-        let records = &self.context.records;
-        let NameClaim::Taken(holder) = records.names().claim_name(tenant, &name, id).await? else {
-            return Ok(name);
-        };
+    let NameClaim::Taken(holder) = records.names().claim_name(tenant, &name, id).await? else {
+        return Ok(name);
+    };
 
-        let key = TaskKey {
+    let key = TaskKey {
+        tenant: tenant.clone(),
+        id: holder,
+    };
+    let claimed = match find_name_use(records, &key, &name).await? {
+        NameUse::Task => return Err(name_taken(&name, holder)),
+        NameUse::DeletedTask => {
+            records
+                .names()
+                .take_over_name(tenant, &name, holder, id)
+                .await?
+                == NameClaim::Claimed
+        }
+        NameUse::Claim => false,
+        NameUse::AbandonedClaim(number) => {
+            records
+                .names()
+                .take_over_claim(tenant, &name, number, id)
+                .await?
+        }
+    };
+    if claimed {
+        Ok(name)
+    } else {
+        Err(name_being_claimed(&name))
+    }
+}
+
+/// Checks that a new task may have the name, without claiming it.
+pub async fn check_task_name(
+    records: &Records,
+    tenant: &TenantName,
+    name: &TaskName,
+) -> Result<(), HttpError> {
+    check_not_reserved(name)?;
+    let Some(holder) = records.names().find_name_holder(tenant, name).await? else {
+        return Ok(());
+    };
+
+    match find_name_use(
+        records,
+        &TaskKey {
             tenant: tenant.clone(),
             id: holder,
-        };
-        let claimed = match self.find_name_use(&key, &name).await? {
-            NameUse::Task => return Err(name_taken(&name, holder)),
-            NameUse::DeletedTask => {
-                records
-                    .names()
-                    .take_over_name(tenant, &name, holder, id)
-                    .await?
-                    == NameClaim::Claimed
-            }
-            NameUse::Claim => false,
-            NameUse::AbandonedClaim(number) => {
-                records
-                    .names()
-                    .take_over_claim(tenant, &name, number, id)
-                    .await?
-            }
-        };
-        if claimed {
-            Ok(name)
+        },
+        name,
+    )
+    .await?
+    {
+        NameUse::Task => Err(name_taken(name, holder)),
+        NameUse::Claim => Err(name_being_claimed(name)),
+        NameUse::DeletedTask | NameUse::AbandonedClaim(_) => Ok(()),
+    }
+}
+
+/// Determines whether the holder of a name still uses it.
+///
+/// Another task may take over an abandoned claim by creating the claim with the next number. This is safe even if
+/// the client repeats the abandoned request at the same time: `NameClaims::claim_name` renews such an old claim by
+/// creating the claim with the next number, too. Only one of the two can create it, and the repeated request stores
+/// its command only if it succeeds.
+async fn find_name_use(
+    records: &Records,
+    key: &TaskKey,
+    name: &TaskName,
+) -> Result<NameUse, HttpError> {
+    // The claim is read before the records: the request that made an old claim has stored its command by now, or
+    // never will.
+    let claimed = records.names().find_last_claim(&key.tenant, name).await?;
+    let history = History::read(records, key).await?;
+
+    if history.last_revision().is_some() {
+        return Ok(if history.is_deleted().await? {
+            NameUse::DeletedTask
         } else {
-            Err(name_being_claimed(&name))
-        }
+            NameUse::Task
+        });
     }
 
-    /// Checks that a new task may have the name, without claiming it.
-    pub async fn check_task_name(
-        &self,
-        tenant: &TenantName,
-        name: &TaskName,
-    ) -> Result<(), HttpError> {
-        check_not_reserved(name)?;
-        let Some(holder) = self
-            .context
-            .records
-            .names()
-            .find_name_holder(tenant, name)
-            .await?
-        else {
-            return Ok(());
-        };
-
-        match self
-            .find_name_use(
-                &TaskKey {
-                    tenant: tenant.clone(),
-                    id: holder,
-                },
-                name,
-            )
-            .await?
-        {
-            NameUse::Task => Err(name_taken(name, holder)),
-            NameUse::Claim => Err(name_being_claimed(name)),
-            NameUse::DeletedTask | NameUse::AbandonedClaim(_) => Ok(()),
-        }
-    }
-
-    /// Determines whether the holder of a name still uses it.
-    ///
-    /// Another task may take over an abandoned claim by creating the claim with the next number. This is safe even if
-    /// the client repeats the abandoned request at the same time: `NameClaims::claim_name` renews such an old claim by
-    /// creating the claim with the next number, too. Only one of the two can create it, and the repeated request stores
-    /// its command only if it succeeds.
-    async fn find_name_use(&self, key: &TaskKey, name: &TaskName) -> Result<NameUse, HttpError> {
-        let records = &self.context.records;
-        // The claim is read before the records: the request that made an old claim has stored its command by now, or
-        // never will.
-        let claimed = records.names().find_last_claim(&key.tenant, name).await?;
-        let history = History::read(records, key).await?;
-
-        if history.last_revision().is_some() {
-            return Ok(if history.is_deleted().await? {
-                NameUse::DeletedTask
-            } else {
-                NameUse::Task
-            });
-        }
-
-        let abandoned =
-            claimed.filter(|(_, at)| Timestamp::now().duration_since(*at) > CLAIM_TAKEOVER_AGE);
-        Ok(abandoned.map_or(NameUse::Claim, |(number, _)| {
-            NameUse::AbandonedClaim(number)
-        }))
-    }
+    let abandoned =
+        claimed.filter(|(_, at)| Timestamp::now().duration_since(*at) > CLAIM_TAKEOVER_AGE);
+    Ok(abandoned.map_or(NameUse::Claim, |(number, _)| {
+        NameUse::AbandonedClaim(number)
+    }))
 }
 
 fn check_not_reserved(name: &TaskName) -> Result<(), HttpError> {

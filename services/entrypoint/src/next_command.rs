@@ -1,29 +1,33 @@
 //! Creates the next command of an existing task.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, sync::Arc};
 
 use axum::{
     http::{HeaderMap, StatusCode},
     response::Response,
 };
-use bootstrap::{Caller, HttpError};
+use bootstrap::{Caller, Context, HttpError};
 use computation::SecretValues;
-use futures::{TryStreamExt as _, future::BoxFuture};
+use futures::TryStreamExt as _;
 use manifests::annotations::COMPUTATION;
-use task_history::{FindError, History, guess_last_revision, republish_commands};
+use task_history::{History, republish_commands};
 use task_model::{
-    Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted,
+    Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, Tenant, api::Accepted,
 };
+use task_records::Records;
 
 use crate::{
-    EntrypointService,
     command::Origin,
-    idempotency::{explain_removed_request, hash_key, hash_request},
+    idempotency::{bind_idempotency_key, explain_removed_request, hash_key, hash_request},
     lasting_options::inherit_options,
+    lifetime::set_lifetime,
     parameters::{read_idempotency_key, read_if_match},
-    plan::PlanSubject,
+    plan::{PlanSubject, is_moving_in, request_plan},
     release_acts::{add_approver, note_failure},
+    secrets::replace_secrets,
     target::resolve_target,
+    task_reads::{check_key, read_history, read_recent_history},
+    task_writer::TaskWriter,
 };
 
 /// Maximum number of attempts to get the next revision number. After that, the client gets a 409 and has to try again.
@@ -92,7 +96,7 @@ impl NextCommand {
     }
 }
 
-impl EntrypointService {
+impl TaskWriter {
     /// Stores and publishes the task's next command.
     ///
     /// An idempotency key is bound to the lowest revision number that its command can have. If another command gets
@@ -104,10 +108,11 @@ impl EntrypointService {
         key: &TaskKey,
         next: NextCommand,
     ) -> Result<Accepted, HttpError> {
-        let (mut history, mut last) = Box::pin(self.read_history_for(key, &next)).await?;
+        let (mut history, mut last) = Box::pin(read_history_for(&self.context, key, &next)).await?;
         let lowest_revision = match &next.idempotency_key {
             Some(sent) => {
-                self.bind_idempotency_key(
+                bind_idempotency_key(
+                    &self.context.records,
                     &key.tenant,
                     sent,
                     &next.hash_change(key),
@@ -121,11 +126,15 @@ impl EntrypointService {
         };
 
         for _ in 0..MAX_ATTEMPTS {
-            if let Some(stored) = self
-                .find_stored_command(key, &next, lowest_revision..=last.revision)
-                .await?
+            if let Some(stored) = find_stored_command(
+                &self.context.records,
+                key,
+                &next,
+                lowest_revision..=last.revision,
+            )
+            .await?
             {
-                return self.publish_and_wait(&stored).await;
+                return self.commands.publish_and_wait(&stored).await;
             }
 
             if next
@@ -164,8 +173,9 @@ impl EntrypointService {
             let is_new =
                 command.options.take_over && history.live_below(command.revision).await?.is_none();
             command.options.upgrade = last.options.upgrade
-                || (is_new && Box::pin(self.is_moving_in(&origin.caller, &command)).await?);
-            self.set_lifetime(&mut command).await?;
+                || (is_new
+                    && Box::pin(is_moving_in(&self.applier, &origin.caller, &command)).await?);
+            set_lifetime(&self.context.records, &mut command).await?;
             add_approver(&self.context.records, &mut command).await?;
             let command = Command {
                 idempotency: next.idempotency_key.as_deref().map(hash_key),
@@ -173,14 +183,14 @@ impl EntrypointService {
             };
 
             if let Some(values) = &next.secrets {
-                self.replace_secrets(key, values).await?;
+                replace_secrets(&self.context.records, &self.applier, key, values).await?;
             }
-            if self.store_command(&command).await? {
+            if self.commands.store_command(&command).await? {
                 Box::pin(note_failure(&self.context, key)).await;
-                return self.publish_and_wait(&command).await;
+                return self.commands.publish_and_wait(&command).await;
             }
 
-            (history, last) = Box::pin(self.read_history_for(key, &next)).await?;
+            (history, last) = Box::pin(read_history_for(&self.context, key, &next)).await?;
         }
 
         Err(HttpError::conflict(
@@ -189,15 +199,14 @@ impl EntrypointService {
         ))
     }
 
-    /// Returns the changes that the task's next command would make. Fails if [`EntrypointService::add_command`] would
-    /// refuse it.
+    /// Returns the changes that the task's next command would make. Fails if [`Self::add_command`] would refuse it.
     pub async fn plan_command(
         &self,
         caller: &Caller,
         key: &TaskKey,
         next: NextCommand,
     ) -> Result<Response, HttpError> {
-        let (history, last) = Box::pin(self.read_history_for(key, &next)).await?;
+        let (history, last) = Box::pin(read_history_for(&self.context, key, &next)).await?;
         let options = resolve_options(&history, &next, &last).await?;
         self.check_cost(caller, key, &history, &next).await?;
 
@@ -208,7 +217,9 @@ impl EntrypointService {
         let deletes = next.action == Action::Delete;
         let (files, revision) = match next.action {
             Action::Apply { sources } => (sources, None),
-            Action::Revert { to } => self.check_key(key, to).await.map(|()| (vec![], Some(to)))?,
+            Action::Revert { to } => check_key(&self.context.records, key, to)
+                .await
+                .map(|()| (vec![], Some(to)))?,
             Action::Delete => (vec![], None),
         };
 
@@ -220,7 +231,7 @@ impl EntrypointService {
             revision,
             deletes,
         };
-        self.request_plan(caller, subject).await
+        request_plan(&self.applier, caller, subject).await
     }
 
     /// Returns 403 if the command starts work for which the tenant has no budget left.
@@ -232,114 +243,19 @@ impl EntrypointService {
         next: &NextCommand,
     ) -> Result<(), HttpError> {
         match &next.action {
-            _ if next.computation_hash.is_some() => self.check_budget(&caller.tenant).await,
+            _ if next.computation_hash.is_some() => self.budgets.check_budget(&caller.tenant).await,
             Action::Apply { sources } => {
-                Box::pin(self.check_growth(&caller.tenant, key.id, history, sources, &next.options))
-                    .await
+                Box::pin(self.budgets.check_growth(
+                    &caller.tenant,
+                    key.id,
+                    history,
+                    sources,
+                    &next.options,
+                ))
+                .await
             }
             Action::Revert { .. } | Action::Delete => Ok(()),
         }
-    }
-
-    /// Returns the history of a task, and its last command.
-    pub async fn read_history<'a>(
-        &'a self,
-        key: &'a TaskKey,
-    ) -> Result<(History<'a>, Command), HttpError> {
-        let history = History::read(&self.context.records, key).await?;
-        let last = history
-            .last_command()
-            .await?
-            .ok_or_else(|| FindError::missing(&key.id.to_string()))?;
-        Ok((history, last))
-    }
-
-    /// Returns the history that a command depends on.
-    async fn read_history_for<'a>(
-        &'a self,
-        key: &'a TaskKey,
-        next: &NextCommand,
-    ) -> Result<(History<'a>, Command), HttpError> {
-        if next.action == Action::Delete {
-            self.read_history(key).await
-        } else {
-            self.read_recent_history(key).await
-        }
-    }
-
-    /// Like [`Self::read_history`], but lists only the [recent records](History::read_recent). If the task's state shows
-    /// its last revision, that takes one round trip to object storage.
-    pub fn read_recent_history<'a>(
-        &'a self,
-        key: &'a TaskKey,
-    ) -> BoxFuture<'a, Result<(History<'a>, Command), HttpError>> {
-        Box::pin(async move {
-            let Some(guess) = guess_last_revision(&*self.context.states, key).await else {
-                return self.read_history(key).await;
-            };
-
-            let records = &self.context.records;
-            let (history, guessed) = tokio::join!(
-                History::read_recent(records, key, guess + 1),
-                records.read_command(key, guess)
-            );
-            let history = history?;
-
-            let last = match guessed {
-                Ok(Some(command)) if history.last_revision() == Some(guess) => command,
-                _ => history
-                    .last_command()
-                    .await?
-                    .ok_or_else(|| FindError::missing(&key.id.to_string()))?,
-            };
-            Ok((history, last))
-        })
-    }
-
-    /// Returns the command that was stored earlier with the same idempotency key. Fails if it may be among the removed
-    /// revisions, because the request would run twice.
-    async fn find_stored_command(
-        &self,
-        key: &TaskKey,
-        next: &NextCommand,
-        revisions: RangeInclusive<Revision>,
-    ) -> Result<Option<Command>, HttpError> {
-        let Some(sent) = next.idempotency_key.as_deref().map(hash_key) else {
-            return Ok(None);
-        };
-
-        let mut has_gap = false;
-        for revision in revisions {
-            let stored = self.context.records.read_command(key, revision).await?;
-            has_gap |= stored.is_none();
-            if let Some(stored) = stored.filter(|c| c.idempotency.as_ref() == Some(&sent)) {
-                return Ok(Some(stored));
-            }
-        }
-
-        if has_gap {
-            Err(explain_removed_request())
-        } else {
-            Ok(None)
-        }
-    }
-
-    /// Fails if the Secrets of a revision cannot be decrypted.
-    pub async fn check_key(&self, key: &TaskKey, revision: Revision) -> Result<(), HttpError> {
-        if !self
-            .context
-            .records
-            .encryption()
-            .lacks_key(key, revision)
-            .await?
-        {
-            return Ok(());
-        }
-        let problem = task_history::missing_key_problem(revision);
-        Err(
-            HttpError::unprocessable("not-possible", problem.message.clone())
-                .with_problems(vec![problem]),
-        )
     }
 
     /// Publishes a deletion again, unless the task is already deleted. A repeated deletion is not stored.
@@ -351,7 +267,40 @@ impl EntrypointService {
         if history.is_deleted().await? {
             return Ok(Accepted::new(last, State::RolledBack));
         }
-        self.publish_and_wait(last).await
+        self.commands.publish_and_wait(last).await
+    }
+
+    /// Deletes a task in the name of `actor`. Returns false if another command has arrived after `last`. Publishes a
+    /// stored deletion again.
+    pub async fn delete_for_server(&self, last: &Command, actor: &str) -> Result<bool, HttpError> {
+        let tenant = Arc::new(Tenant {
+            name: last.tenant.clone(),
+            ..Tenant::local()
+        });
+        let origin = Origin {
+            caller: Caller {
+                tenant,
+                scopes: [].into(),
+                actor: actor.to_owned(),
+            },
+            traceparent: bootstrap::trace::begin_trace(),
+        };
+        let deletion = NextCommand {
+            action: Action::Delete,
+            options: Options {
+                keep_objects: last.action == Action::Delete && last.options.keep_objects,
+                ..Options::default()
+            },
+            if_match: Some(last.revision),
+            idempotency_key: None,
+            computation_hash: None,
+            secrets: None,
+        };
+
+        match self.add_command(&origin, &last.key(), deletion).await {
+            Err(error) if error.status() == StatusCode::PRECONDITION_FAILED => Ok(false),
+            deleted => deleted.map(|_| true),
+        }
     }
 }
 
@@ -548,4 +497,45 @@ async fn check_revert(history: &History<'_>, to: Revision) -> Result<(), HttpErr
     };
     let problem = Problem::error("no_such_revision", message.clone()).at("revision");
     Err(HttpError::unprocessable("no-such-revision", message).with_problems(vec![problem]))
+}
+
+/// Returns the history that a command depends on.
+async fn read_history_for<'a>(
+    context: &'a Context,
+    key: &'a TaskKey,
+    next: &NextCommand,
+) -> Result<(History<'a>, Command), HttpError> {
+    if next.action == Action::Delete {
+        read_history(&context.records, key).await
+    } else {
+        read_recent_history(context, key).await
+    }
+}
+
+/// Returns the command that was stored earlier with the same idempotency key. Fails if it may be among the removed
+/// revisions, because the request would run twice.
+async fn find_stored_command(
+    records: &Records,
+    key: &TaskKey,
+    next: &NextCommand,
+    revisions: RangeInclusive<Revision>,
+) -> Result<Option<Command>, HttpError> {
+    let Some(sent) = next.idempotency_key.as_deref().map(hash_key) else {
+        return Ok(None);
+    };
+
+    let mut has_gap = false;
+    for revision in revisions {
+        let stored = records.read_command(key, revision).await?;
+        has_gap |= stored.is_none();
+        if let Some(stored) = stored.filter(|c| c.idempotency.as_ref() == Some(&sent)) {
+            return Ok(Some(stored));
+        }
+    }
+
+    if has_gap {
+        Err(explain_removed_request())
+    } else {
+        Ok(None)
+    }
 }

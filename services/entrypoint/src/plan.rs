@@ -1,14 +1,12 @@
 //! Dry runs, which cluster-applier performs without writing anything.
 
 use axum::response::Response;
-use bootstrap::{Caller, HttpError, read_answer};
+use bootstrap::{ApplierClient, Caller, HttpError, read_answer};
 use serde::{Deserialize, Serialize};
 use task_model::{
     Action, Command, Options, Problem, Revision, SourceFile, TaskId, TaskName, Tenant,
 };
 use utoipa::ToSchema;
-
-use crate::EntrypointService;
 
 /// Body of `POST /internal/plan`, the request to cluster-applier.
 #[derive(Debug, Serialize)]
@@ -57,50 +55,48 @@ pub struct DryRunResult {
     objects: Vec<serde_json::Value>,
 }
 
-impl EntrypointService {
-    /// Asks cluster-applier for a dry run.
-    pub async fn request_plan(
-        &self,
-        caller: &Caller,
-        subject: PlanSubject,
-    ) -> Result<Response, HttpError> {
-        self.applier
-            .post(
-                "/internal/plan",
-                &PlanRequest {
-                    tenant: &caller.tenant,
-                    subject,
-                },
-            )
-            .await
-    }
-
-    /// Returns true if a command of a task without a live revision takes over a workload, and so is an upgrade. Only the
-    /// cluster shows that, and `yaml-manager` has to know it before it chooses the hooks.
-    pub async fn is_moving_in(
-        &self,
-        caller: &Caller,
-        command: &Command,
-    ) -> Result<bool, HttpError> {
-        let Action::Apply { sources } = &command.action else {
-            return Ok(false);
-        };
-        if !command.options.take_over {
-            return Ok(false);
-        }
-
-        let subject = PlanSubject {
-            task: Some(command.task),
-            name: Some(command.name.clone()),
-            files: sources.clone(),
-            options: command.options.clone(),
-            revision: None,
-            deletes: false,
-        };
-        Ok(
-            read_answer::<PlannedOccasion>(self.request_plan(caller, subject).await?)
-                .await?
-                .upgrade,
+/// Asks cluster-applier for a dry run.
+pub async fn request_plan(
+    applier: &ApplierClient,
+    caller: &Caller,
+    subject: PlanSubject,
+) -> Result<Response, HttpError> {
+    applier
+        .post(
+            "/internal/plan",
+            &PlanRequest {
+                tenant: &caller.tenant,
+                subject,
+            },
         )
+        .await
+}
+
+/// Returns true if a command of a task without a live revision takes over a workload, and so is an upgrade. Only the
+/// cluster shows that, and `yaml-manager` has to know it before it chooses the hooks.
+pub async fn is_moving_in(
+    applier: &ApplierClient,
+    caller: &Caller,
+    command: &Command,
+) -> Result<bool, HttpError> {
+    let Action::Apply { sources } = &command.action else {
+        return Ok(false);
+    };
+    if !command.options.take_over {
+        return Ok(false);
     }
+
+    let subject = PlanSubject {
+        task: Some(command.task),
+        name: Some(command.name.clone()),
+        files: sources.clone(),
+        options: command.options.clone(),
+        revision: None,
+        deletes: false,
+    };
+    Ok(
+        read_answer::<PlannedOccasion>(request_plan(applier, caller, subject).await?)
+            .await?
+            .upgrade,
+    )
 }

@@ -11,7 +11,7 @@ use bootstrap::{
 };
 use task_model::{access::Scope, api::PreviousRevision};
 
-use crate::{EntrypointService, error_responses::AmbiguousId};
+use crate::{EntrypointService, error_responses::AmbiguousId, task_reads::read_recent_history};
 
 /// Find the revision to revert to
 ///
@@ -35,7 +35,7 @@ pub async fn find_previous(
 ) -> Result<Json<PreviousRevision>, HttpError> {
     caller.require_scope(Scope::Read)?;
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
-    let (history, _) = service.read_recent_history(&key).await?;
+    let (history, _) = read_recent_history(&service.context, &key).await?;
     Ok(Json(PreviousRevision {
         revision: history.find_previous(manifests::have_same_objects).await?,
     }))

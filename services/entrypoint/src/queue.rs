@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use axum::{Json, body::Bytes, extract::State, http::Method};
 use bootstrap::{
-    Caller, HttpError,
+    ApplierClient, Caller, HttpError,
     http::{
         Query,
         error_responses::{Absent, Denied, Invalid},
@@ -68,23 +68,21 @@ pub async fn list_queue(
     };
 
     let queues = stream::iter(tenants)
-        .map(|name| service.read_queue(name))
+        .map(|name| read_queue(&service.applier, name))
         .buffered(CONCURRENT_TENANTS);
     Ok(Json(queues.try_concat().await?))
 }
 
-impl EntrypointService {
-    /// Returns a tenant's tasks with pods that run or wait.
-    pub(crate) async fn read_queue(
-        &self,
-        tenant: TenantName,
-    ) -> Result<Vec<QueuedTask>, HttpError> {
-        let path = ["queue", tenant.as_str()];
-        bootstrap::read_answer(
-            self.applier
-                .call_storage(Method::GET, &path, &[], Bytes::new())
-                .await?,
-        )
-        .await
-    }
+/// Returns a tenant's tasks with pods that run or wait.
+pub(crate) async fn read_queue(
+    applier: &ApplierClient,
+    tenant: TenantName,
+) -> Result<Vec<QueuedTask>, HttpError> {
+    let path = ["queue", tenant.as_str()];
+    bootstrap::read_answer(
+        applier
+            .call_storage(Method::GET, &path, &[], Bytes::new())
+            .await?,
+    )
+    .await
 }

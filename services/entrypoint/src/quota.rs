@@ -13,9 +13,7 @@ use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use task_history::{History, compute_lowest_task_id};
 use task_model::{TaskId, TaskKey, Tenant, TenantName};
-use task_records::ListedTask;
-
-use crate::EntrypointService;
+use task_records::{ListedTask, Records};
 
 #[cfg(test)]
 mod tests;
@@ -263,14 +261,33 @@ impl KnownTasks {
     }
 }
 
-impl EntrypointService {
-    /// Returns 403 if the tenant has reached its limit or its budget. Two concurrent requests may both succeed.
-    pub async fn check_quota(&self, tenant: &Tenant) -> Result<(), HttpError> {
+/// Counts the tasks of tenants, and enforces their limits.
+pub struct TaskQuotas {
+    records: Records,
+    known_tasks: KnownTasks,
+}
+
+impl TaskQuotas {
+    /// Creates quotas that know no tasks yet.
+    pub fn new(records: Records) -> Self {
+        Self {
+            records,
+            known_tasks: KnownTasks::default(),
+        }
+    }
+
+    /// Returns the tasks that this process has listed.
+    pub fn known_tasks(&self) -> &KnownTasks {
+        &self.known_tasks
+    }
+
+    /// Returns 403 if the tenant has reached its limit. Two concurrent requests may both succeed.
+    pub async fn check_task_limit(&self, tenant: &Tenant) -> Result<(), HttpError> {
         let limit = tenant.max_tasks as usize;
         if limit > 0 && self.has_tasks(&tenant.name, limit).await? {
             return Err(quota_exceeded(limit));
         }
-        self.check_budget(tenant).await
+        Ok(())
     }
 
     /// Returns true if the tenant has at least `minimum` tasks that are not deleted.
@@ -316,8 +333,7 @@ impl EntrypointService {
             .with_tenant(tenant, |tasks| tasks.deletions_read)
         {
             Some(read) => {
-                self.context
-                    .records
+                self.records
                     .deletions()
                     .list_deletions(read - DELETION_LAG)
                     .await?
@@ -356,7 +372,7 @@ impl EntrypointService {
                     tenant: tenant.clone(),
                     id,
                 };
-                let last = History::read(&self.context.records, &key)
+                let last = History::read(&self.records, &key)
                     .await?
                     .last_command()
                     .await?;
@@ -412,7 +428,6 @@ impl EntrypointService {
 
         loop {
             let page = self
-                .context
                 .records
                 .list_task_entries(tenant, after, PAGE_SIZE)
                 .await?;
@@ -428,7 +443,7 @@ impl EntrypointService {
     /// Looks up whether a task is deleted, and remembers it if so.
     async fn is_task_deleted(&self, key: TaskKey) -> Result<bool, HttpError> {
         let started = Instant::now();
-        let history = History::read(&self.context.records, &key).await?;
+        let history = History::read(&self.records, &key).await?;
 
         let is_deleted = match history.last_revision() {
             // The sweep deletes all records of a task that no service has processed.

@@ -19,6 +19,7 @@ use crate::{
     parameters::ReplaceQuery,
     plan::DryRunResult,
     request_files::read_files,
+    secrets::require_key_for_secrets,
 };
 
 /// Submit a new revision or revert
@@ -66,17 +67,20 @@ pub async fn replace_task(
     let action = match query.revision {
         Some(to) => read_revert(request, to).await?,
         None => Action::Apply {
-            sources: service
-                .require_key_for_secrets(read_files(request).await?)
+            sources: require_key_for_secrets(&service.context.records, read_files(request).await?)
                 .await?,
         },
     };
     let next = NextCommand::new(action, options, &headers)?;
 
     if query.dry_run {
-        return service.plan_command(&origin.caller, &key, next).await;
+        return service
+            .writer
+            .plan_command(&origin.caller, &key, next)
+            .await;
     }
     service
+        .writer
         .add_command(&origin, &key, next)
         .await
         .map(respond_accepted)

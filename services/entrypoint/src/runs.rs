@@ -1,11 +1,6 @@
 //! `GET /swj/{id}/…`: output, files, table and log of a computation that consists of one command.
 
-use axum::{
-    body::Bytes,
-    extract::State,
-    http::{Method, header},
-    response::Response,
-};
+use axum::{extract::State, response::Response};
 use bootstrap::{
     Caller, HttpError,
     http::{
@@ -18,13 +13,11 @@ use pieces::{
     results::{SortedTable, TableFormat},
 };
 use serde::Deserialize;
-use task_model::{TaskKey, access::Scope};
 use utoipa::IntoParams;
 
 use crate::{
     EntrypointService,
     error_responses::{AmbiguousId, Busy, NoRun},
-    result::CONTENT_POLICY,
 };
 
 #[derive(Deserialize, IntoParams)]
@@ -108,7 +101,12 @@ pub async fn read_output(
         ("to", to.map(|to| to.to_string())),
     ];
     service
-        .read_run(&service.find_run(&caller, &id).await?, "output", &query)
+        .runs
+        .read_run(
+            &service.runs.find_run(&caller, &id).await?,
+            "output",
+            &query,
+        )
         .await
 }
 
@@ -130,8 +128,9 @@ pub async fn read_files(
     Query(FilesQuery { path }): Query<FilesQuery>,
 ) -> Result<Response, HttpError> {
     service
+        .runs
         .read_run(
-            &service.find_run(&caller, &id).await?,
+            &service.runs.find_run(&caller, &id).await?,
             "files",
             &[("path", path)],
         )
@@ -156,8 +155,9 @@ pub async fn read_log(
     Query(LogQuery { piece }): Query<LogQuery>,
 ) -> Result<Response, HttpError> {
     service
+        .runs
         .read_run(
-            &service.find_run(&caller, &id).await?,
+            &service.runs.find_run(&caller, &id).await?,
             "log",
             &[("piece", piece)],
         )
@@ -187,7 +187,8 @@ pub async fn read_table(
         (format == Some(TableFormat::Jsonl)).then(|| "jsonl".to_owned()),
     )];
     service
-        .read_run(&service.find_run(&caller, &id).await?, "table", &query)
+        .runs
+        .read_run(&service.runs.find_run(&caller, &id).await?, "table", &query)
         .await
 }
 
@@ -216,7 +217,12 @@ pub async fn read_pieces(
         ),
     ];
     service
-        .read_run(&service.find_run(&caller, &id).await?, "pieces", &query)
+        .runs
+        .read_run(
+            &service.runs.find_run(&caller, &id).await?,
+            "pieces",
+            &query,
+        )
         .await
 }
 
@@ -239,7 +245,8 @@ pub async fn read_tail(
 ) -> Result<Response, HttpError> {
     let query = [("piece", Some(piece))];
     service
-        .read_run(&service.find_run(&caller, &id).await?, "tail", &query)
+        .runs
+        .read_run(&service.runs.find_run(&caller, &id).await?, "tail", &query)
         .await
 }
 
@@ -262,35 +269,7 @@ pub async fn read_records(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Response, HttpError> {
     service
-        .read_run(&service.find_run(&caller, &id).await?, "records", &[])
+        .runs
+        .read_run(&service.runs.find_run(&caller, &id).await?, "records", &[])
         .await
-}
-
-impl EntrypointService {
-    /// Finds a task of the caller whose latest revision runs a command.
-    async fn find_run(&self, caller: &Caller, id: &str) -> Result<TaskKey, HttpError> {
-        caller.require_scope(Scope::Read)?;
-        Ok(self.find_run_of(&caller.tenant.name, id).await?.key)
-    }
-
-    pub(crate) async fn read_run(
-        &self,
-        key: &TaskKey,
-        part: &str,
-        query: &[(&str, Option<String>)],
-    ) -> Result<Response, HttpError> {
-        let path = ["runs", &key.id.to_string(), part];
-        let query: Vec<_> = query
-            .iter()
-            .filter_map(|(name, value)| Some((*name, value.as_deref()?)))
-            .collect();
-        let mut answer = self
-            .applier
-            .call_storage(Method::GET, &path, &query, Bytes::new())
-            .await?;
-        answer
-            .headers_mut()
-            .insert(header::CONTENT_SECURITY_POLICY, CONTENT_POLICY);
-        Ok(answer)
-    }
 }

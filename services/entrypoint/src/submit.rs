@@ -3,15 +3,14 @@
 use axum::{
     Json,
     extract::{Request, State},
-    response::IntoResponse as _,
-    response::Response,
+    response::{IntoResponse as _, Response},
 };
 use bootstrap::{Caller, HttpError, http::Query};
 use computation::SecretValues;
 use task_history::History;
 use task_model::{
-    Action, Command, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, access::Scope,
-    api::Accepted,
+    Action, Command, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant,
+    access::Scope, api::Accepted,
 };
 
 use crate::{
@@ -19,12 +18,15 @@ use crate::{
     accepted::respond_accepted,
     command::Origin,
     error_responses::{BodyErrors, CommandErrors, CreationErrors, ManifestErrors},
-    idempotency::hash_key,
-    idempotency::{explain_removed_request, hash_request},
+    idempotency::{bind_idempotency_key, explain_removed_request, hash_key, hash_request},
+    lifetime::set_lifetime,
+    names::{check_task_name, claim_task_name},
     parameters::{SubmitQuery, read_idempotency_key},
-    plan::{DryRunResult, PlanSubject},
+    plan::{DryRunResult, PlanSubject, is_moving_in, request_plan},
     release_acts::add_approver,
     request_files::read_files,
+    secrets::{replace_secrets, require_key_for_secrets},
+    task_writer::TaskWriter,
 };
 
 /// Revision number of a task's first command.
@@ -65,9 +67,8 @@ pub async fn submit_task(
     let idempotency_key = read_idempotency_key(request.headers())?.map(str::to_owned);
 
     let origin = Origin::new(caller, request.headers());
-    let files = service
-        .require_key_for_secrets(read_files(request).await?)
-        .await?;
+    let files =
+        require_key_for_secrets(&service.context.records, read_files(request).await?).await?;
     let task = NewTask {
         name: query.name,
         files,
@@ -78,9 +79,10 @@ pub async fn submit_task(
     };
 
     if query.dry_run {
-        return service.plan_task(&origin.caller, task).await;
+        return service.writer.plan_task(&origin.caller, task).await;
     }
     service
+        .writer
         .store_task(&origin, task)
         .await
         .map(respond_accepted)
@@ -113,26 +115,26 @@ impl NewTask {
     }
 }
 
-impl EntrypointService {
+impl TaskWriter {
     /// Stores and publishes the first command of a task.
     pub async fn store_task(&self, origin: &Origin, task: NewTask) -> Result<Accepted, HttpError> {
         let tenant = &origin.caller.tenant;
         let mut id = TaskId::new();
         if let Some(key) = &task.idempotency_key {
-            let binding = self
-                .bind_idempotency_key(
-                    &tenant.name,
-                    key,
-                    &task.hash_submission(),
-                    id,
-                    FIRST_REVISION,
-                )
-                .await?;
+            let binding = bind_idempotency_key(
+                &self.context.records,
+                &tenant.name,
+                key,
+                &task.hash_submission(),
+                id,
+                FIRST_REVISION,
+            )
+            .await?;
             // A repeated request continues where the first one stopped, perhaps before it stored the command.
             id = binding.task;
             if binding.is_repeated {
                 if let Some(stored) = self.read_first_command(origin, id).await? {
-                    return self.publish_and_wait(&stored).await;
+                    return self.commands.publish_and_wait(&stored).await;
                 }
                 let key = TaskKey {
                     tenant: tenant.name.clone(),
@@ -147,7 +149,7 @@ impl EntrypointService {
                 }
                 // This task gets the older id of the first request, and would be missing in the list of new tasks that
                 // counts towards the tenant's limit.
-                self.known_tasks.relist_repeated(&tenant.name);
+                self.quotas.known_tasks().relist_repeated(&tenant.name);
             }
         }
 
@@ -162,32 +164,33 @@ impl EntrypointService {
             action,
             task.options,
         );
-        command.options.upgrade = Box::pin(self.is_moving_in(&origin.caller, &command)).await?;
-        command.name = self.claim_task_name(&tenant.name, task.name, id).await?;
-        self.set_lifetime(&mut command).await?;
+        command.options.upgrade =
+            Box::pin(is_moving_in(&self.applier, &origin.caller, &command)).await?;
+        command.name = claim_task_name(&self.context.records, &tenant.name, task.name, id).await?;
+        set_lifetime(&self.context.records, &mut command).await?;
         add_approver(&self.context.records, &mut command).await?;
 
         if let Some(values) = &task.secrets {
-            self.replace_secrets(&command.key(), values).await?;
+            replace_secrets(&self.context.records, &self.applier, &command.key(), values).await?;
         }
 
-        if self.store_command(&command).await? {
+        if self.commands.store_command(&command).await? {
             if tenant.max_tasks > 0 {
-                self.known_tasks.add_stored(&command.key());
+                self.quotas.known_tasks().add_stored(&command.key());
             }
-            return self.publish_new_task(&command).await;
+            return self.commands.publish_new_task(&command).await;
         }
 
         // A concurrent request with the same key stored the command.
         match self.read_first_command(origin, id).await? {
-            Some(stored) => self.publish_and_wait(&stored).await,
+            Some(stored) => self.commands.publish_and_wait(&stored).await,
             None => Err(HttpError::unavailable(
                 "the task could not be stored; try again",
             )),
         }
     }
 
-    /// Returns the changes that a new task would make. Fails if [`EntrypointService::store_task`] would refuse it.
+    /// Returns the changes that a new task would make. Fails if [`Self::store_task`] would refuse it.
     /// A request whose idempotency key already has a task changes nothing.
     pub async fn plan_task(&self, caller: &Caller, task: NewTask) -> Result<Response, HttpError> {
         let key = task.idempotency_key.as_deref().map(hash_key);
@@ -210,7 +213,7 @@ impl EntrypointService {
     async fn plan_new_task(&self, caller: &Caller, task: NewTask) -> Result<Response, HttpError> {
         self.check_quota(&caller.tenant).await?;
         if let Some(name) = &task.name {
-            self.check_task_name(&caller.tenant.name, name).await?;
+            check_task_name(&self.context.records, &caller.tenant.name, name).await?;
         }
 
         let NewTask {
@@ -219,7 +222,8 @@ impl EntrypointService {
             options,
             ..
         } = task;
-        self.request_plan(
+        request_plan(
+            &self.applier,
             caller,
             PlanSubject {
                 task: None,
@@ -247,5 +251,11 @@ impl EntrypointService {
             .records
             .read_command(&key, FIRST_REVISION)
             .await?)
+    }
+
+    /// Returns 403 if the tenant has reached its limit or its budget.
+    async fn check_quota(&self, tenant: &Tenant) -> Result<(), HttpError> {
+        self.quotas.check_task_limit(tenant).await?;
+        self.budgets.check_budget(tenant).await
     }
 }

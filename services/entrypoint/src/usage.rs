@@ -1,11 +1,10 @@
 //! `GET /usage`: what the pods of tasks have reserved, and what that costs.
 
+mod accounting;
 mod budget;
 mod meter;
 mod prices;
 mod run_cost;
-
-use std::collections::BTreeMap;
 
 use axum::{
     Json,
@@ -30,12 +29,12 @@ use task_model::{
 use task_records::find_day;
 use utoipa::{IntoParams, ToSchema};
 
-use self::meter::Share;
-pub use self::{budget::KnownCosts, meter::Meter, prices::Prices};
 use crate::{
     EntrypointService,
     visible::{choose_tenant, require_tenant},
 };
+
+pub use self::{accounting::Accounting, budget::Budgets, prices::Prices};
 
 /// Maximum number of days in a report.
 const MAX_DAYS: i32 = 366;
@@ -107,7 +106,10 @@ pub async fn read_usage(
     }
     let by = parse_columns(query.by.as_deref().unwrap_or("tenant"))?;
 
-    let report = service.report_usage(tenant.as_ref(), from, to, by).await?;
+    let report = service
+        .accounting
+        .report_usage(tenant.as_ref(), from, to, by)
+        .await?;
     // A deleted tenant keeps its usage.
     if report.rows.is_empty()
         && let Some(name) = tenant
@@ -136,93 +138,6 @@ fn parse_columns(text: &str) -> Result<Vec<UsageColumn>, HttpError> {
         .into_iter()
         .filter(|column| named.contains(column))
         .collect())
-}
-
-impl EntrypointService {
-    /// Returns the usage of one tenant, or of all.
-    pub(crate) async fn report_usage(
-        &self,
-        tenant: Option<&TenantName>,
-        from: Date,
-        to: Date,
-        by: Vec<UsageColumn>,
-    ) -> Result<UsageReport, HttpError> {
-        let mut by_cells = BTreeMap::new();
-        let mut total = UsageRow::default();
-        self.meter
-            .visit_shares(tenant, from, to, |share| {
-                let row = create_row(share, &by);
-                let cells: Vec<_> = by.iter().map(|column| row.format_cell(*column)).collect();
-                share.add_to(by_cells.entry((cells, row.task_id)).or_insert(row));
-                share.add_to(&mut total);
-            })
-            .await?;
-
-        let price = |row: UsageRow| UsageRow {
-            cost: self.prices.compute_cost(&row),
-            ..row
-        };
-        let monthly_budget = match tenant {
-            Some(name) => self
-                .context
-                .access
-                .find_tenant(name)
-                .await?
-                .and_then(|tenant| tenant.monthly_budget),
-            None => None,
-        };
-
-        let mut rows: Vec<_> = by_cells.into_values().map(price).collect();
-        self.name_tokens(&mut rows).await?;
-        Ok(UsageReport {
-            from,
-            to,
-            by,
-            currency: self.currency.clone(),
-            rows,
-            total: price(total),
-            monthly_budget,
-        })
-    }
-
-    /// Adds the names of the tokens that have sent tasks.
-    async fn name_tokens(&self, rows: &mut [UsageRow]) -> Result<(), HttpError> {
-        let mut names = BTreeMap::new();
-        for row in rows {
-            let Some(person) = &row.person else { continue };
-            if !names.contains_key(person) {
-                names.insert(
-                    person.clone(),
-                    self.context
-                        .records
-                        .access()
-                        .read_token_note(person)
-                        .await?,
-                );
-            }
-            row.token_name.clone_from(&names[person]);
-        }
-        Ok(())
-    }
-
-    /// Returns a tenant's usage in this month.
-    pub(crate) async fn report_month(&self, tenant: &TenantName) -> Result<UsageReport, HttpError> {
-        let today = find_day(Timestamp::now());
-        self.report_usage(Some(tenant), today.first_of_month(), today, vec![])
-            .await
-    }
-}
-
-fn create_row(share: &Share, by: &[UsageColumn]) -> UsageRow {
-    let has = |column| by.contains(&column);
-    UsageRow {
-        day: has(UsageColumn::Day).then_some(share.day),
-        tenant: has(UsageColumn::Tenant).then(|| share.tenant.clone()),
-        person: has(UsageColumn::Person).then(|| share.person.clone()),
-        task: has(UsageColumn::Task).then(|| share.name.clone()),
-        task_id: has(UsageColumn::Task).then_some(share.task),
-        ..UsageRow::default()
-    }
 }
 
 fn format_csv(report: &UsageReport) -> String {

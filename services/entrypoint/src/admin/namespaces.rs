@@ -6,12 +6,14 @@
 //! another tenant has by then. A crash can leave a claim without a record. The same tenant can use that claim at once,
 //! any other after a minute.
 
+use std::sync::Arc;
+
 use bootstrap::HttpError;
 use jiff::Timestamp;
 use task_model::{Problem, Tenant, TenantName, access::Token};
-use task_records::NamespaceClaim;
+use task_records::{NamespaceClaim, Records};
 
-use crate::EntrypointService;
+use super::{owned_namespaces::read_namespaces, remains::TenantRetirement};
 
 /// Reason why the namespaces could not be claimed.
 enum Refusal {
@@ -34,7 +36,13 @@ impl From<Refusal> for HttpError {
     }
 }
 
-impl EntrypointService {
+/// Writes and deletes tenants, with the claims of their namespaces.
+pub struct TenantRegistry {
+    pub(super) records: Records,
+    pub(super) retirement: Arc<TenantRetirement>,
+}
+
+impl TenantRegistry {
     /// Writes a tenant if no other tenant owns its namespaces. Returns true if the tenant existed before. It gets what
     /// deleted tenants have left only if `inherit_tasks` is true.
     pub async fn write_tenant(
@@ -42,28 +50,30 @@ impl EntrypointService {
         tenant: &Tenant,
         inherit_tasks: bool,
     ) -> Result<bool, HttpError> {
-        let before = self.read_namespaces(&tenant.name).await?;
+        let before = read_namespaces(&self.records, &tenant.name).await?;
         let old_namespaces = before.as_deref().unwrap_or_default();
         if tenant
             .namespaces
             .iter()
             .any(|namespace| !old_namespaces.contains(namespace))
         {
-            self.retire_missing_tenants().await?;
+            self.retirement.retire_missing_tenants().await?;
         }
 
         if before.is_none() {
             self.prepare_creation(&tenant.name, inherit_tasks).await?;
         }
         if !inherit_tasks {
-            self.check_left_objects(tenant, old_namespaces).await?;
+            self.retirement
+                .check_left_objects(tenant, old_namespaces)
+                .await?;
         }
 
         self.claim_namespaces(tenant).await?;
-        self.context.records.access().put_tenant(tenant).await?;
+        self.records.access().put_tenant(tenant).await?;
         self.verify_claims(tenant).await?;
 
-        self.adopt_remains(&tenant.name).await?;
+        self.retirement.adopt_remains(&tenant.name).await?;
         self.release_namespaces(
             &tenant.name,
             old_namespaces
@@ -82,10 +92,10 @@ impl EntrypointService {
         name: &TenantName,
         inherit_tasks: bool,
     ) -> Result<(), HttpError> {
-        let records = &self.context.records;
+        let records = &self.records;
         let (deleted, remains, kept, tokens, histories) = tokio::try_join!(
             records.deleted_tenants().read(name),
-            self.count_remains(name),
+            self.retirement.count_remains(name),
             records.deleted_tenants().list_kept_objects(name),
             records.access().list_tokens_of(name),
             records.version_histories().list(name)
@@ -93,7 +103,7 @@ impl EntrypointService {
 
         // Checked after the lists were read: if another request has just created the tenant, they may contain its own
         // tasks, tokens and histories.
-        if self.read_namespaces(name).await?.is_some() {
+        if read_namespaces(&self.records, name).await?.is_some() {
             return Ok(());
         }
         if deleted.is_some_and(|deleted| deleted.is_purging) {
@@ -120,11 +130,7 @@ impl EntrypointService {
 
     async fn delete_tokens(&self, tokens: &[Token]) -> Result<(), blobs::Error> {
         for token in tokens {
-            self.context
-                .records
-                .access()
-                .revoke_token(&token.id)
-                .await?;
+            self.records.access().revoke_token(&token.id).await?;
         }
         Ok(())
     }
@@ -135,45 +141,22 @@ impl EntrypointService {
         name: &TenantName,
         namespaces: &[String],
     ) -> Result<(), HttpError> {
-        self.delete_tokens(&self.context.records.access().list_tokens_of(name).await?)
+        self.delete_tokens(&self.records.access().list_tokens_of(name).await?)
             .await?;
-        self.context
-            .records
-            .receivers()
-            .delete_receivers(name)
-            .await?;
+        self.records.receivers().delete_receivers(name).await?;
         for namespace in namespaces {
-            self.context
-                .records
-                .scaling()
-                .add_erasure(namespace)
-                .await?;
+            self.records.scaling().add_erasure(namespace).await?;
         }
 
-        self.context.records.access().delete_tenant(name).await?;
+        self.records.access().delete_tenant(name).await?;
         self.release_namespaces(name, namespaces.iter()).await
-    }
-
-    /// Returns the namespaces of a tenant; `None` if there is no such tenant. If the tenant's record is invalid,
-    /// returns the namespaces that it has claimed, so that an administrator can replace or delete the tenant.
-    pub async fn read_namespaces(
-        &self,
-        name: &TenantName,
-    ) -> Result<Option<Vec<String>>, blobs::Error> {
-        let records = &self.context.records;
-        match records.access().read_tenant(name).await {
-            Err(blobs::Error::Corrupt { .. }) => Ok(Some(
-                records.namespaces().list_claimed_namespaces(name).await?,
-            )),
-            tenant => Ok(tenant?.map(|tenant| tenant.namespaces)),
-        }
     }
 
     /// Claims all namespaces of a tenant, or none.
     async fn claim_namespaces(&self, tenant: &Tenant) -> Result<(), Refusal> {
         self.check_other_tenants(tenant).await?;
 
-        let records = &self.context.records;
+        let records = &self.records;
         let mut claimed = Vec::new();
         for namespace in &tenant.namespaces {
             let refusal = match records
@@ -202,7 +185,7 @@ impl EntrypointService {
     /// Checks that no other tenant has the namespaces. Claims alone do not show that, because tenants that an earlier
     /// version stored have no claims.
     async fn check_other_tenants(&self, tenant: &Tenant) -> Result<(), Refusal> {
-        let records = &self.context.records;
+        let records = &self.records;
         let names = records
             .access()
             .list_tenant_changes()
@@ -233,7 +216,7 @@ impl EntrypointService {
         tenant: &Tenant,
     ) -> Result<(), Refusal> {
         // The tenant may have been deleted in the meantime.
-        let Some(owned) = self.read_namespaces(invalid).await? else {
+        let Some(owned) = read_namespaces(&self.records, invalid).await? else {
             return Ok(());
         };
 
@@ -244,7 +227,6 @@ impl EntrypointService {
             // If the invalid tenant has no claims, its namespaces are unknown: it may have any that `tenant` has not
             // claimed.
             let holder = self
-                .context
                 .records
                 .namespaces()
                 .find_namespace_holder(namespace)
@@ -258,7 +240,7 @@ impl EntrypointService {
 
     /// Claims the namespaces again, and withdraws those that another tenant has claimed in the meantime.
     async fn verify_claims(&self, tenant: &Tenant) -> Result<(), HttpError> {
-        let records = &self.context.records;
+        let records = &self.records;
         let mut stored = tenant.clone();
 
         let mut lost = None;
@@ -287,8 +269,7 @@ impl EntrypointService {
         namespaces: impl Iterator<Item = &String>,
     ) -> Result<(), HttpError> {
         for namespace in namespaces {
-            self.context
-                .records
+            self.records
                 .namespaces()
                 .release_namespace(namespace, tenant)
                 .await?;

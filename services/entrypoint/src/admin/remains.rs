@@ -1,16 +1,16 @@
 //! Finds what a tenant leaves, and keeps it from later tenants: `GET /tenants/{name}/remains`.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use axum::{Json, extract::State};
 use bootstrap::{
-    Caller, HttpError,
+    ApplierClient, Caller, Context, HttpError,
     http::{
         NoParameters, Path, Query,
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use contest_records::{Catalog, CatalogChange, GateChangeError, OrganizedContest};
+use contest_records::{Catalog, CatalogChange, CatalogLog, GateChangeError, OrganizedContest};
 use contests::gate::GateStep;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
@@ -21,6 +21,7 @@ use task_model::{
     api::{KeptObjects, LeftObject, LeftState, TenantRemains},
 };
 
+use super::owned_namespaces::read_namespaces;
 use crate::{
     EntrypointService, purge::find_kept_objects, reserved_tenants::is_reserved_tenant,
     visible::tenant_not_found,
@@ -48,29 +49,40 @@ pub async fn list_remains(
     caller.require_scope(Scope::Admin)?;
 
     let records = &service.context.records;
-    let deleted = service.read_namespaces(&name).await?.is_none();
+    let deleted = read_namespaces(records, &name).await?.is_none();
     let mut kept = Vec::new();
     if deleted {
-        service.retire_missing_tenants().await?;
+        service.admin.retirement.retire_missing_tenants().await?;
         records
             .deleted_tenants()
             .read(&name)
             .await?
             .ok_or_else(|| tenant_not_found(&name))?;
     } else {
-        kept = service.search_kept_objects(&name).await?;
+        kept = service.admin.retirement.search_kept_objects(&name).await?;
     }
 
     kept.extend(records.deleted_tenants().list_kept_objects(&name).await?);
-    let objects = service.describe_left_objects(&name, kept).await?;
+    let objects = service
+        .admin
+        .retirement
+        .describe_left_objects(&name, kept)
+        .await?;
     Ok(Json(TenantRemains {
         deleted,
         objects,
-        ..service.count_remains(&name).await?
+        ..service.admin.retirement.count_remains(&name).await?
     }))
 }
 
-impl EntrypointService {
+/// Records what deleted tenants have left, and hands it to their heirs.
+pub struct TenantRetirement {
+    pub(super) context: Context,
+    pub(super) applier: ApplierClient,
+    pub(super) catalog: Arc<CatalogLog>,
+}
+
+impl TenantRetirement {
     /// Returns what a tenant has in the records, which is everything but its objects.
     pub(super) async fn count_remains(
         &self,
@@ -227,7 +239,7 @@ impl EntrypointService {
         }
 
         // An administrator may have created it again meanwhile.
-        if self.read_namespaces(name).await?.is_some() {
+        if read_namespaces(records, name).await?.is_some() {
             self.adopt_remains(name).await?;
         }
         Ok(())
@@ -251,7 +263,7 @@ impl EntrypointService {
         );
 
         for name in names.iter().filter(|name| !is_reserved_tenant(name)) {
-            if self.read_namespaces(name).await?.is_none() {
+            if read_namespaces(records, name).await?.is_none() {
                 self.retire_tenant(name).await?;
             }
         }
@@ -363,5 +375,10 @@ impl EntrypointService {
         }
 
         Ok(())
+    }
+
+    /// Returns true if the tenant had contests when this process last read the catalog.
+    pub(super) fn has_contests(&self, name: &TenantName) -> bool {
+        self.catalog.last().list_owned(name).next().is_some()
     }
 }

@@ -3,7 +3,7 @@
 //! The tenant's record says that it is being purged until nothing else is left. Each step may be repeated, so any
 //! replica continues after a crash.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Json,
@@ -11,14 +11,14 @@ use axum::{
     http::{Method, StatusCode},
 };
 use bootstrap::{
-    Caller, ChangeWatch, HttpError, Periodic, Turn,
+    ApplierClient, Caller, ChangeWatch, Context, HttpError, Periodic, Turn,
     http::{
         NoParameters, Path, Query,
         error_responses::{Absent, Denied, Invalid},
     },
     state_log::LoggedContest,
 };
-use contest_records::{Catalog, CatalogChange, CatalogEvent, NameDigest};
+use contest_records::{Catalog, CatalogChange, CatalogEvent, CatalogLog, NameDigest};
 use jiff::{SignedDuration, Timestamp};
 use messaging::DeadLetter;
 use serde_json::Value;
@@ -33,7 +33,10 @@ use task_states::ServiceLease;
 use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
-use crate::{EntrypointService, purge::purge_tasks, visible::tenant_not_found};
+use super::{owned_namespaces::read_namespaces, remains::TenantRetirement};
+use crate::{
+    EntrypointService, purge::purge_tasks, task_writer::TaskWriter, visible::tenant_not_found,
+};
 
 /// Time after a tenant's deletion within which no service accepts its tokens any more. They cache them for 9 s.
 const TOKEN_CACHE_TIME: SignedDuration = SignedDuration::from_secs(12);
@@ -70,7 +73,7 @@ pub async fn purge_tenant(
 ) -> Result<(StatusCode, Json<PurgeProgress>), HttpError> {
     caller.require_scope(Scope::Admin)?;
     let records = &service.context.records;
-    if service.read_namespaces(&name).await?.is_some() {
+    if read_namespaces(records, &name).await?.is_some() {
         return Err(HttpError::conflict(
             "not-deleted",
             format!("tenant `{name}` exists; delete it first"),
@@ -78,7 +81,7 @@ pub async fn purge_tenant(
     }
 
     if records.deleted_tenants().read(&name).await?.is_none() {
-        service.retire_missing_tenants().await?;
+        service.admin.retirement.retire_missing_tenants().await?;
     }
     let deleted = records
         .deleted_tenants()
@@ -100,12 +103,16 @@ pub async fn purge_tenant(
             .await?;
     }
 
-    let waiting_for =
-        match tokio::time::timeout(RESPONSE_TIME, Box::pin(service.continue_purge(&name))).await {
-            Ok(Ok(waiting_for)) => waiting_for,
-            Ok(Err(error)) => Some(format!("a server: {}", error.detail())),
-            Err(_elapsed) => Some("the removal of its records".to_owned()),
-        };
+    let waiting_for = match tokio::time::timeout(
+        RESPONSE_TIME,
+        Box::pin(service.admin.purger.continue_purge(&name)),
+    )
+    .await
+    {
+        Ok(Ok(waiting_for)) => waiting_for,
+        Ok(Err(error)) => Some(format!("a server: {}", error.detail())),
+        Err(_elapsed) => Some("the removal of its records".to_owned()),
+    };
     Ok((
         if waiting_for.is_some() {
             StatusCode::ACCEPTED
@@ -116,7 +123,16 @@ pub async fn purge_tenant(
     ))
 }
 
-impl EntrypointService {
+/// Removes everything that deleted tenants have left.
+pub struct TenantPurger {
+    pub(super) context: Context,
+    pub(super) applier: ApplierClient,
+    pub(super) catalog: Arc<CatalogLog>,
+    pub(super) retirement: Arc<TenantRetirement>,
+    pub(super) writer: Arc<TaskWriter>,
+}
+
+impl TenantPurger {
     /// Retires tenants that are deleted without a record, and continues purges, in one replica at a time.
     pub async fn finish_deletions_regularly(&self, shutdown: &CancellationToken) {
         let retired = OnceCell::new();
@@ -126,7 +142,7 @@ impl EntrypointService {
         Periodic::every("tenant_purge", SEARCH_INTERVAL)
             .run_in_turn(turn, shutdown, || async {
                 let retirement = retired
-                    .get_or_try_init(|| Box::pin(self.retire_missing_tenants()))
+                    .get_or_try_init(|| Box::pin(self.retirement.retire_missing_tenants()))
                     .await;
                 self.continue_purges(&watch).await?;
                 retirement.map(drop)
@@ -201,7 +217,7 @@ impl EntrypointService {
             .delete_dead_letters(&|letter| is_about_tenant(letter, name))
             .await?;
         if self.read_purging(name).await?.is_some() {
-            self.delete_uploads(name).await?;
+            delete_uploads(&self.applier, name).await?;
             task_records::erase_tenant(&self.context.records, name).await?;
             self.context.records.deleted_tenants().forget(name).await?;
         }
@@ -265,7 +281,7 @@ impl EntrypointService {
                 .collect();
             for key in purge_tasks(&self.context, keys).await? {
                 if let Some(last) = History::read(records, &key).await?.last_command().await? {
-                    self.delete_for_server(&last, "purge").await?;
+                    self.writer.delete_for_server(&last, "purge").await?;
                 }
                 undeleted = Some(key);
             }
@@ -282,13 +298,14 @@ impl EntrypointService {
             .await?;
         let mut existing = None;
         for kept in self
+            .retirement
             .drop_inherited(tenant, kept)
             .await?
             .iter()
             .filter(|kept| !kept.is_handed_over)
         {
             if self.read_purging(tenant).await?.is_some() {
-                let left = self.find_left_objects(kept, true).await?;
+                let left = self.retirement.find_left_objects(kept, true).await?;
                 // It may have contained scaling rules.
                 for one in left
                     .iter()
@@ -307,16 +324,6 @@ impl EntrypointService {
         Ok(existing
             .map(|left| format!("{} in the namespace {}", left.object, left.object.namespace)))
     }
-
-    pub(super) async fn delete_uploads(&self, tenant: &TenantName) -> Result<(), HttpError> {
-        let path = ["uploads", tenant.as_str()];
-        bootstrap::read_answer(
-            self.applier
-                .call_storage(Method::DELETE, &path, &[], Default::default())
-                .await?,
-        )
-        .await
-    }
 }
 
 /// Returns true for a fact, a step or an event of the tenant.
@@ -331,4 +338,18 @@ fn is_about_tenant(letter: &DeadLetter, tenant: &TenantName) -> bool {
     letter
         .decode_data::<Value>()
         .is_some_and(|data| names_tenant(&data, tenant.as_str()))
+}
+
+/// Deletes the uploads of a tenant from the storage for tasks.
+pub(super) async fn delete_uploads(
+    applier: &ApplierClient,
+    tenant: &TenantName,
+) -> Result<(), HttpError> {
+    let path = ["uploads", tenant.as_str()];
+    bootstrap::read_answer(
+        applier
+            .call_storage(Method::DELETE, &path, &[], Default::default())
+            .await?,
+    )
+    .await
 }

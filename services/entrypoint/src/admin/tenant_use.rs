@@ -2,7 +2,7 @@
 
 use axum::{Json, extract::State};
 use bootstrap::{
-    Caller, HttpError,
+    ApplierClient, Caller, HttpError,
     http::{
         NoParameters, Path, Query,
         error_responses::{Absent, Denied, Invalid},
@@ -39,8 +39,12 @@ pub async fn read_use(
         .read_tenant(&name)
         .await?
         .ok_or_else(|| tenant_not_found(&name))?;
-    let (tasks, month) = tokio::try_join!(service.count_tasks(&name), service.report_month(&name))?;
-    let (namespaces, cluster_problem) = match service.read_namespace_states(&tenant).await {
+    let (tasks, month) = tokio::try_join!(
+        service.quotas.count_tasks(&name),
+        service.accounting.report_month(&name)
+    )?;
+    let (namespaces, cluster_problem) = match read_namespace_states(&service.applier, &tenant).await
+    {
         Ok(namespaces) => (namespaces, None),
         Err(error) => (vec![], Some(error.detail().to_owned())),
     };
@@ -53,11 +57,9 @@ pub async fn read_use(
     }))
 }
 
-impl EntrypointService {
-    async fn read_namespace_states(
-        &self,
-        tenant: &Tenant,
-    ) -> Result<Vec<NamespaceState>, HttpError> {
-        bootstrap::read_answer(self.applier.post("/internal/namespaces", tenant).await?).await
-    }
+async fn read_namespace_states(
+    applier: &ApplierClient,
+    tenant: &Tenant,
+) -> Result<Vec<NamespaceState>, HttpError> {
+    bootstrap::read_answer(applier.post("/internal/namespaces", tenant).await?).await
 }

@@ -19,7 +19,10 @@ use task_model::{
 };
 use utoipa::IntoParams;
 
-use super::audit_log::describe_differences;
+use super::{
+    audit_log::describe_differences, extra_kinds::complete_extra_kinds,
+    owned_namespaces::read_namespaces, tenant_purge::delete_uploads,
+};
 use crate::{EntrypointService, reserved_tenants::is_reserved_tenant, visible::tenant_not_found};
 
 /// Time within which every `ingest` and `tally` learns that a contest is closed. They read that every second.
@@ -115,7 +118,9 @@ pub async fn put_tenant(
 ) -> Result<(StatusCode, Json<Tenant>), HttpError> {
     caller.require_scope(Scope::Admin)?;
     check_tenant(&name, &tenant)?;
-    if tenant.monthly_budget.is_some_and(|budget| budget > 0) && service.prices.is_empty() {
+    if tenant.monthly_budget.is_some_and(|budget| budget > 0)
+        && service.accounting.prices.is_empty()
+    {
         let problem = problem_at(
             "monthly_budget",
             "a budget needs prices; give entrypoint the setting `prices`",
@@ -123,12 +128,18 @@ pub async fn put_tenant(
         return Err(invalid_tenant(vec![problem]));
     }
 
-    let tenant = service.complete_extra_kinds(tenant).await?;
+    let tenant = complete_extra_kinds(&service.context.records, &service.applier, tenant).await?;
     let records = &service.context.records;
     // An invalid record may be replaced.
     let before = records.access().read_tenant(&name).await.ok().flatten();
 
-    let existed = Box::pin(service.write_tenant(&tenant, query.inherit_tasks)).await;
+    let existed = Box::pin(
+        service
+            .admin
+            .registry
+            .write_tenant(&tenant, query.inherit_tasks),
+    )
+    .await;
     service.context.access.refresh();
     let existed = existed?;
 
@@ -180,13 +191,15 @@ pub async fn delete_tenant(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<StatusCode, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    let namespaces = service
-        .read_namespaces(&name)
+    let namespaces = read_namespaces(&service.context.records, &name)
         .await?
         .ok_or_else(|| tenant_not_found(&name))?;
 
-    service.known_tasks.relist_repeated(&name);
-    let mut tasks = service.list_task_names(&name, MAX_NAMED_TASKS + 1).await?;
+    service.quotas.known_tasks().relist_repeated(&name);
+    let mut tasks = service
+        .quotas
+        .list_task_names(&name, MAX_NAMED_TASKS + 1)
+        .await?;
     if !tasks.is_empty() {
         let more = if tasks.len() > MAX_NAMED_TASKS {
             " and more"
@@ -202,7 +215,11 @@ pub async fn delete_tenant(
         return Err(HttpError::conflict("tenant-in-use", detail));
     }
 
-    service.delete_tenant(&name, &namespaces).await?;
+    service
+        .admin
+        .registry
+        .delete_tenant(&name, &namespaces)
+        .await?;
     service.context.access.refresh();
     tracing::info!(tenant = %name, actor = caller.actor, "tenant deleted");
     caller
@@ -214,12 +231,12 @@ pub async fn delete_tenant(
         )
         .await;
 
-    Box::pin(service.retire_tenant(&name)).await?;
-    if service.catalog.last().list_owned(&name).next().is_some() {
+    Box::pin(service.admin.retirement.retire_tenant(&name)).await?;
+    if service.admin.retirement.has_contests(&name) {
         tokio::time::sleep(CLOSE_TIME).await;
     }
 
-    if let Err(error) = service.delete_uploads(&name).await {
+    if let Err(error) = delete_uploads(&service.applier, &name).await {
         tracing::warn!(tenant = %name, error = error.detail(), "uploads not deleted; they expire, or go with a purge");
     }
     Ok(StatusCode::NO_CONTENT)

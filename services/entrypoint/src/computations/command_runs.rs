@@ -6,7 +6,7 @@ use axum::{
     body::Bytes,
     http::{Method, StatusCode},
 };
-use bootstrap::HttpError;
+use bootstrap::{ApplierClient, Context, HttpError};
 use computation::{
     DEFAULT_MAX_WORKERS, FileUpload, Installation, PART_BYTES, RunSpec, UploadFile, UploadState,
     Workers, check_worker_limit, digest_bytes, read_run_spec,
@@ -21,7 +21,7 @@ use super::{
     body::{AttachedFile, SentRun},
     invalid_computation,
 };
-use crate::EntrypointService;
+use crate::{Config, run_reader::RunReader, secrets::check_secrets};
 
 /// Returns the upload of attached files, and the content of each part.
 pub fn list_attached(files: &[AttachedFile]) -> (FileUpload, HashMap<String, Bytes>) {
@@ -67,7 +67,27 @@ pub(super) struct Place<'a> {
     pub is_dry_run: bool,
 }
 
-impl EntrypointService {
+/// Checks computations that consist of one command, and writes their manifests.
+pub struct CommandRunWriter {
+    context: Context,
+    applier: ApplierClient,
+    runs: RunReader,
+    runner_image: String,
+    spot_workers: bool,
+}
+
+impl CommandRunWriter {
+    /// Uses the runner's image and the choice of nodes from the settings.
+    pub fn new(context: &Context, applier: &ApplierClient, config: &Config) -> Self {
+        Self {
+            context: context.clone(),
+            applier: applier.clone(),
+            runs: RunReader::new(context, applier),
+            runner_image: config.runner_image.clone(),
+            spot_workers: config.spot_workers,
+        }
+    }
+
     /// Returns the manifests of a computation that the tenant may run.
     pub(super) async fn write_command_run(
         &self,
@@ -119,9 +139,13 @@ impl EntrypointService {
         let limits = self.read_limits(place).await;
         if problems.is_empty() {
             problems.extend(run.find_limit_problems(&limits));
-            if let Some(problem) = self
-                .check_secrets(&run, secrets.as_ref(), last.map(|(key, _)| key))
-                .await?
+            if let Some(problem) = check_secrets(
+                &self.context.records,
+                &run,
+                secrets.as_ref(),
+                last.map(|(key, _)| key),
+            )
+            .await?
             {
                 problems.push(problem);
             }
@@ -183,7 +207,8 @@ impl EntrypointService {
     async fn has_completed(&self, key: &TaskKey) -> Result<bool, HttpError> {
         let task = self.context.states.read_recent_status(key).await?;
         let status = self
-            .read_run_status(&self.read_found_run(key.clone()).await?)
+            .runs
+            .read_run_status(&self.runs.read_found_run(key.clone()).await?)
             .await?;
         Ok(status.phase == Phase::Done
             && task.is_some_and(|task| !matches!(task.state, State::Failed | State::Rejected)))
@@ -215,6 +240,7 @@ impl EntrypointService {
     ) -> Result<Option<TaskId>, HttpError> {
         let Some(name) = name else { return Ok(None) };
         let earlier = match self
+            .runs
             .find_run_of(&tenant.name, &RunName::translate(name))
             .await
         {
@@ -227,7 +253,7 @@ impl EntrypointService {
         };
 
         let complete =
-            pieces::sources::check_earlier_run(name, &self.read_run_status(&earlier).await?);
+            pieces::sources::check_earlier_run(name, &self.runs.read_run_status(&earlier).await?);
         match complete {
             Ok(()) => Ok(Some(earlier.key.id)),
             Err(error) => Err(invalid_earlier_run(

@@ -14,16 +14,28 @@ use pieces::format::format_cost;
 use task_history::History;
 use task_model::{Options, Problem, Rendered, Revision, SourceFile, TaskId, Tenant, TenantName};
 
-use crate::{EntrypointService, request_files::process_files};
+use super::accounting::Accounting;
+use crate::request_files::process_files;
 
 /// Time for which a tenant's cost is not read again.
 const COST_AGE: Duration = Duration::from_secs(10);
 
-/// This month's cost of the tenants with a budget, and when it was read.
-#[derive(Default)]
-pub struct KnownCosts(Mutex<HashMap<TenantName, (Instant, f64)>>);
+/// Checks the monthly budgets of tenants.
+pub struct Budgets {
+    accounting: Arc<Accounting>,
+    /// This month's cost of the tenants with a budget, and when it was read.
+    known_costs: Mutex<HashMap<TenantName, (Instant, f64)>>,
+}
 
-impl EntrypointService {
+impl Budgets {
+    /// Creates budgets that know no costs yet.
+    pub fn new(accounting: Arc<Accounting>) -> Self {
+        Self {
+            accounting,
+            known_costs: Mutex::default(),
+        }
+    }
+
     /// Returns 403 if the tenant has a budget and has used it.
     pub(crate) async fn check_budget(&self, tenant: &Tenant) -> Result<(), HttpError> {
         let spent = self.describe_spent_budget(tenant).await?;
@@ -104,18 +116,18 @@ impl EntrypointService {
             return Ok(None);
         };
 
-        let known = self.known_costs.0.lock().get(&tenant.name).copied();
+        let known = self.known_costs.lock().get(&tenant.name).copied();
         let cost = match known.filter(|(read_at, _)| read_at.elapsed() < COST_AGE) {
             Some((_, cost)) => cost,
             None => {
                 let cost = self
+                    .accounting
                     .report_month(&tenant.name)
                     .await?
                     .total
                     .cost
                     .unwrap_or_default();
                 self.known_costs
-                    .0
                     .lock()
                     .insert(tenant.name.clone(), (Instant::now(), cost));
                 cost
@@ -125,8 +137,8 @@ impl EntrypointService {
         if cost < budget as f64 {
             return Ok(None);
         }
-        let cost = format_cost(cost, &self.currency);
-        let budget = format_cost(budget as f64, &self.currency);
+        let cost = format_cost(cost, &self.accounting.currency);
+        let budget = format_cost(budget as f64, &self.accounting.currency);
         Ok(Some(format!(
             "tenant `{}` has used {cost} of its monthly budget of {budget}",
             tenant.name

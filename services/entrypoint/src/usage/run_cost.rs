@@ -5,12 +5,13 @@ use pieces::{RunCost, RunStatus};
 use task_model::api::UsageRow;
 use task_records::find_day;
 
-use crate::{EntrypointService, run_progress::FoundRun};
+use super::accounting::Accounting;
+use crate::run_reader::FoundRun;
 
 /// Time after a run's last report within which its pods are gone.
 const WIND_DOWN_TIME: SignedDuration = SignedDuration::from_hours(1);
 
-impl EntrypointService {
+impl Accounting {
     /// Returns what the pods of the run's latest revision have reserved; `None` if nothing is known.
     pub(crate) async fn read_run_cost(
         &self,

@@ -22,6 +22,7 @@ mod second_passes;
 mod states;
 mod uses;
 mod value_paths;
+mod variable_hash;
 mod variables;
 mod writes;
 
@@ -58,7 +59,7 @@ pub(crate) use self::{
     lookups::list_lookup_variables,
     places::is_incidental_entry,
     recorder::{RecordedPiece, Recorder},
-    variables::VariableKey,
+    variable_hash::VariableKey,
     writes::WriteMemory,
 };
 

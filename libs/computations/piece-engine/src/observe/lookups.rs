@@ -13,7 +13,7 @@ use pieces::{RawText, hash_value, template::names::remove_dots};
 
 use super::{
     places::Places,
-    variables::{VariableKey, hash_variable},
+    variable_hash::{VariableKey, hash_variable},
 };
 use crate::follow::search_program;
 

@@ -3,7 +3,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
-    ffi::OsStr,
     path::Path,
 };
 
@@ -18,14 +17,16 @@ use pieces::{
     plan::{Cause, CauseKind},
 };
 
-use super::{ObservedFiles, lookups::list_lookup_variables, places::Places};
+use super::{
+    ObservedFiles,
+    lookups::list_lookup_variables,
+    places::Places,
+    variable_hash::{VariableKey, hash_variable},
+};
 
 const INCIDENTAL_VARIABLES: &str = include_str!("incidental_variables.txt");
 /// Maximum number of changed variables that a reason names.
 const MAX_NAMED_VARIABLES: usize = 30;
-
-/// Random bytes in each hash of a value, so that no prepared table reveals it, and no two runs show equal values.
-pub(crate) type VariableKey = [u8; 16];
 
 /// The variables of one start.
 pub(super) struct Environment {
@@ -36,11 +37,6 @@ pub(super) struct Environment {
     given: BTreeSet<String>,
     /// The changes since an earlier set, for fully observed pieces and for others.
     changes: Mutex<HashMap<(SetId, bool), Option<Cause>>>,
-}
-
-/// Returns a hash of a value that a move of the project keeps.
-pub(super) fn hash_variable(key: VariableKey, value: &OsStr, places: &Places) -> u64 {
-    hash_value(&(key, places.remove_working_folder(value.as_encoded_bytes())))
 }
 
 fn is_incidental(name: &[u8], value: &[u8]) -> bool {

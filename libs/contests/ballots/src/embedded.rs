@@ -2,6 +2,7 @@
 //!
 //! Ballots stay in the body of their batch, which is decoded again for queries.
 
+mod batch_row;
 mod claims;
 mod erasure;
 mod ids;

@@ -4,6 +4,7 @@
 //! survives every fail-over. No transactions are needed: unique keys decide between concurrent writers.
 
 mod batch_document;
+mod batch_scan;
 mod claims;
 mod collections;
 mod commands;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use contests::forgetting::Forgetting;
 use rusqlite::{Connection, Transaction};
 
-use super::{EmbeddedBallots, find_contest, ids::edit_buckets, log::read_batch};
+use super::{EmbeddedBallots, batch_row::read_batch, find_contest, ids::edit_buckets};
 use crate::{
     Error,
     ids::{BucketRequest, IdEdit, group_ids},

@@ -6,6 +6,7 @@ use rusqlite::{OptionalExtension, Transaction, params};
 use uuid::Uuid;
 
 use super::{
+    batch_row::{decode_verdicts, encode_verdict},
     claims::{claim_place, register_period},
     find_or_add_contest,
     ids::edit_buckets,
@@ -15,12 +16,6 @@ use crate::{
     ids::{BucketRequest, IdEdit, count_verdicts, group_ids, list_first_verdicts},
     key::VoterName,
     voter_limit::VoterLimit,
-};
-
-/// The position of a verdict is its stored code.
-const VERDICTS: [BallotVerdict; 6] = {
-    use BallotVerdict::{Conflicting, Counted, Dead, Duplicate, Late, OverLimit};
-    [Counted, Duplicate, Conflicting, OverLimit, Dead, Late]
 };
 
 /// A batch that is ready to be written.
@@ -107,14 +102,4 @@ pub(super) fn log_batch(
         count_verdicts(&verdicts, BallotVerdict::OverLimit)
     ])?;
     Ok(verdicts)
-}
-
-pub(super) fn decode_verdicts(codes: &[u8]) -> Vec<BallotVerdict> {
-    let known = codes.iter().map(|code| VERDICTS.get(usize::from(*code)));
-    Vec::from_iter(known.map(|verdict| *verdict.unwrap_or(&BallotVerdict::Dead)))
-}
-
-fn encode_verdict(verdict: &BallotVerdict) -> u8 {
-    let code = VERDICTS.iter().position(|known| known == verdict);
-    code.expect("each verdict has a code") as u8
 }

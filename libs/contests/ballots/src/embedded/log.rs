@@ -1,15 +1,17 @@
 //! The log, whose rows are read from the bodies of batches.
 
 use async_trait::async_trait;
-use contests::{BallotVerdict, Batch, LedgerEntry, forgetting::Forgetting};
+use contests::{BallotVerdict, LedgerEntry, forgetting::Forgetting};
 use jiff::Timestamp;
-use rusqlite::{Connection, Row, Transaction, params};
+use rusqlite::{Connection, Transaction, params};
 
 use super::{
-    EmbeddedBallots, claims, erasure, find_contest,
+    EmbeddedBallots,
+    batch_row::read_batch,
+    claims, erasure, find_contest,
     ids::{edit_buckets, find_batches},
-    insert::{PreparedBatch, decode_verdicts, log_batch},
-    read_count, to_i64, to_sql_error,
+    insert::{PreparedBatch, log_batch},
+    read_count, to_i64,
 };
 use crate::{
     BallotCounts, BallotLog, Error, IncomingBatch, LogPage, LogQuery, LoggedBallot,
@@ -126,14 +128,6 @@ impl EmbeddedBallots {
         })
         .await
     }
-}
-
-/// Decodes a row that begins with the columns `body` and `verdicts`.
-pub(super) fn read_batch<'r>(
-    row: &'r Row<'_>,
-) -> rusqlite::Result<(Batch<'r>, Vec<BallotVerdict>)> {
-    let batch = Batch::decode_logged(row.get_ref(0)?.as_blob()?).map_err(to_sql_error)?;
-    Ok((batch, decode_verdicts(row.get_ref(1)?.as_blob()?)))
 }
 
 fn read_page(db: &Connection, contest: i64, mut reader: PageReader) -> rusqlite::Result<LogPage> {

@@ -2,7 +2,7 @@
 
 use rusqlite::Transaction;
 
-use super::{ids::edit_buckets, log::read_batch};
+use super::{batch_row::read_batch, ids::edit_buckets};
 use crate::ids::{IdEdit, group_ids};
 
 /// Number of ballots whose ids are claimed in one transaction.

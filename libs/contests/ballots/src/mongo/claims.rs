@@ -12,7 +12,10 @@ use futures::{TryStreamExt, future::BoxFuture};
 use mongodb::bson::{DateTime, RawDocumentBuf, doc, raw::cstr, rawdoc};
 use uuid::Uuid;
 
-use super::{MAX_COMMAND_DOCUMENTS, Store, erasure::match_prefix, fields::invalid_field};
+use super::{
+    MAX_COMMAND_DOCUMENTS, Store,
+    fields::{invalid_field, match_prefix},
+};
 use crate::{Error, key::VoterName, voter_limit::VoterLimit};
 
 /// Index of a batch among those that are inserted together, and of a ballot in it.

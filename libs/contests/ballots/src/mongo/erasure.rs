@@ -10,10 +10,10 @@ use sha2::{Digest as _, Sha256};
 use super::{
     LONG_TIMEOUT, Store,
     batch_document::{LoggedBatch, encode_batch},
+    batch_scan::BatchScan,
     commands::{TimedCollection, apply_timeout, read_all},
-    fields::{invalid_field, to_binary, to_i64},
+    fields::{invalid_field, match_prefix, to_binary, to_i64},
     ids::edit_buckets,
-    log::BatchScan,
 };
 use crate::{
     Error,
@@ -30,11 +30,6 @@ fn marker(contest: &str) -> Document {
 
 pub(super) async fn is_deleted(store: &Store, contest: &str) -> Result<bool, Error> {
     Ok(store.deleted.find_one(marker(contest)).await?.is_some())
-}
-
-/// Matches the texts that begin with a name and a slash, after which `0` sorts.
-pub(super) fn match_prefix(name: &str) -> Document {
-    doc! { "$gte": format!("{name}/"), "$lt": format!("{name}0") }
 }
 
 pub(super) fn delete_round<'a>(

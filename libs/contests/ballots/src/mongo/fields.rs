@@ -27,6 +27,11 @@ pub(super) fn match_ids(ids: impl IntoIterator<Item = Uuid>) -> Document {
     bson::doc! { "$in": Vec::from_iter(ids.into_iter().map(to_binary)) }
 }
 
+/// Matches the texts that begin with a name and a slash, after which `0` sorts.
+pub(super) fn match_prefix(name: &str) -> Document {
+    bson::doc! { "$gte": format!("{name}/"), "$lt": format!("{name}0") }
+}
+
 pub(super) fn to_bytes(bytes: Vec<u8>) -> Binary {
     let subtype = BinarySubtype::Generic;
     Binary { subtype, bytes }

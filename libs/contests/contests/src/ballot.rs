@@ -15,14 +15,16 @@ mod input;
 mod limit_tests;
 mod read;
 mod scalar;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod values;
 
 pub use body::{BallotError, BallotResult, BodyError, JsonError};
-pub(crate) use check::{find_value_fault, missing_fault};
+pub(crate) use check::missing_fault;
 pub use choices::split_at_commas;
 pub use read::FaultDetail;
+pub(crate) use stored::find_value_fault;
 
 pub use crate::spelling::MAX_VOTER_LENGTH;
 

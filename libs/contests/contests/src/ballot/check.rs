@@ -1,6 +1,6 @@
 //! Checks values against a contest's fields.
 
-use super::{BallotFault, FieldValue, choices::join_choices};
+use super::{BallotFault, FieldValue};
 use crate::{
     decimal,
     definition::{BallotField, CHOICE_SEPARATOR, Definition, FieldType},
@@ -27,26 +27,6 @@ impl Definition {
                     .position(|option| option == text)
                     .unwrap_or_default()
         })
-    }
-}
-
-pub(crate) fn find_value_fault(field: &BallotField, value: &FieldValue<'_>) -> Option<BallotFault> {
-    match value {
-        FieldValue::Missing if field.optional => None,
-        FieldValue::Missing => Some(missing_fault(&field.name)),
-        FieldValue::Text(text) if text.trim() != text => Some(BallotFault::new(
-            &field.name,
-            "not_trimmed",
-            "expected a text without surrounding spaces",
-        )),
-        FieldValue::Text(text) if field.max_choices.is_some() => match join_choices(field, text) {
-            Ok(joined) => {
-                (joined != *text).then(|| not_a_value(field, "each choice once, in the order"))
-            }
-            Err(fault) => Some(fault),
-        },
-        FieldValue::Text(text) => check_text(field, text).err(),
-        FieldValue::Integer(number) => check_integer(field, *number).err(),
     }
 }
 

@@ -6,7 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Edition, Round, definition::OpenPeriod, unread::RoundEnd};
+pub use crate::contest_state::ContestState;
+use crate::{Edition, Round, definition::OpenPeriod};
 
 #[cfg(test)]
 mod tests;
@@ -29,32 +30,6 @@ const MAX_ENDED_ROUNDS: usize = 16;
 /// whereas one with a planned opening is upcoming. The next command replaces the plan.
 pub const POSTPONEMENT: SignedDuration = SignedDuration::from_hours(100 * 365 * 24);
 
-/// State of a contest.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum ContestState {
-    /// Opens later.
-    Upcoming,
-    /// Accepts ballots.
-    Open,
-    /// Closed, and no schedule or command will open it.
-    Closed,
-    /// Its file is gone, so it does not accept ballots.
-    Withdrawn,
-}
-
-impl ContestState {
-    /// Returns the name, as in JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Open => "open",
-            Self::Upcoming => "upcoming",
-            Self::Closed => "closed",
-            Self::Withdrawn => "withdrawn",
-        }
-    }
-}
-
 /// One command to open or close a contest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct GateStep {
@@ -63,6 +38,19 @@ pub struct GateStep {
     /// Time at which the command takes effect.
     #[schema(value_type = String, format = DateTime)]
     pub at: Timestamp,
+}
+
+/// End of a round.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RoundEnd {
+    /// The round.
+    pub round: Round,
+    /// Time from which it took no ballots.
+    #[schema(value_type = String, format = DateTime)]
+    pub closed: Timestamp,
+    /// Time at which the next round began.
+    #[schema(value_type = String, format = DateTime)]
+    pub cleared: Timestamp,
 }
 
 /// Commands for a contest, by time.
@@ -257,6 +245,21 @@ impl Gate {
             .skip_while(|s| s.at > now)
             .take_while(|s| !s.open);
         Some(closing.last().map_or(Timestamp::MIN, |s| s.at))
+    }
+
+    /// Returns the time since which a round takes no ballots. `None` if it is not closed, or has ended too long ago.
+    pub fn find_close(
+        &self,
+        round: Round,
+        period: &OpenPeriod,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
+        if let Some(end) = self.ended_rounds.iter().find(|end| end.round == round) {
+            return Some(end.closed);
+        }
+        // The gate of an earlier round has placeholders as its steps.
+        let closed = self.closed_since(period, now)?;
+        (round == self.round && closed > Timestamp::UNIX_EPOCH).then_some(closed)
     }
 
     /// Returns true if a command closed the contest, so that extending the schedule would not open it again.

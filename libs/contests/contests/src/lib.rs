@@ -14,6 +14,7 @@ pub mod ballot;
 pub mod batch;
 pub mod catch_up;
 pub mod chart;
+mod contest_state;
 pub mod corrections;
 pub mod decimal;
 pub mod definition;

@@ -7,7 +7,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Edition, Gate, Round, definition::OpenPeriod};
+pub use crate::gate::RoundEnd;
+use crate::{Edition, Round};
 
 #[cfg(test)]
 mod tests;
@@ -22,19 +23,6 @@ pub const MAX_SOURCES: usize = 4_096;
 pub const MAX_SOURCE_BYTES: usize = 600;
 /// Maximum number of records in one report, so that all sums stay below 2^53.
 pub const MAX_RECORDS: u64 = 1_000_000_000_000;
-
-/// End of a round.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct RoundEnd {
-    /// The round.
-    pub round: Round,
-    /// Time from which it took no ballots.
-    #[schema(value_type = String, format = DateTime)]
-    pub closed: Timestamp,
-    /// Time at which the next round began.
-    #[schema(value_type = String, format = DateTime)]
-    pub cleared: Timestamp,
-}
 
 /// Times by which a source finds the round of a record.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
@@ -136,22 +124,5 @@ impl UnreadCounts {
             records,
             is_accepted: records > 0 && is_covered,
         }
-    }
-}
-
-impl Gate {
-    /// Returns the time since which a round takes no ballots. `None` if it is not closed, or has ended too long ago.
-    pub fn find_close(
-        &self,
-        round: Round,
-        period: &OpenPeriod,
-        now: Timestamp,
-    ) -> Option<Timestamp> {
-        if let Some(end) = self.ended_rounds.iter().find(|end| end.round == round) {
-            return Some(end.closed);
-        }
-        // The gate of an earlier round has placeholders as its steps.
-        let closed = self.closed_since(period, now)?;
-        (round == self.round && closed > Timestamp::UNIX_EPOCH).then_some(closed)
     }
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{Definition, Tally};
-use crate::gate::ContestState;
+use crate::contest_state::ContestState;
 
 /// Default of `access.per_address` for contests with an audience: twice a hall of 5,000 behind one address.
 pub const DEFAULT_PER_ADDRESS: u32 = 10_000;

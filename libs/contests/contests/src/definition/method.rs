@@ -1,7 +1,7 @@
 //! Tallies that do more than count or measure ballots: points for places, runoffs, and combinations of other tallies.
 
 use super::{Definition, FieldType, Measure, Tally};
-use crate::gate::ContestState;
+use crate::contest_state::ContestState;
 
 #[cfg(test)]
 mod tests;

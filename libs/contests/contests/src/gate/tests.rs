@@ -217,3 +217,32 @@ fn only_a_command_closes_a_contest_whatever_the_end_of_its_schedule() {
     );
     assert!(!is_closed(&[close(50)]), "the command is not in force yet");
 }
+
+#[test]
+fn a_round_keeps_its_close_after_the_votes_are_cleared() {
+    let (first, second) = (Round::FIRST, Round::FIRST.next());
+    let always = period(None, None);
+    let mut gate = Gate::default();
+    let close = GateStep {
+        open: false,
+        at: at(10),
+    };
+    gate.add_command(close, at(10)).unwrap();
+    assert_eq!(gate.find_close(first, &always, at(15)), Some(at(10)));
+
+    gate.start_round(second, &always, at(20));
+    assert_eq!(gate.find_close(second, &always, at(25)), None);
+    let earlier = gate.clone().select_round(first, &always).unwrap();
+    assert_eq!(earlier.find_close(first, &always, at(25)), Some(at(10)));
+
+    // A round that is not closed ends when it is cleared.
+    gate.start_round(second.next(), &always, at(30));
+    assert_eq!(gate.find_close(second, &always, at(35)), Some(at(30)));
+
+    for later in 40..60 {
+        gate.start_round(gate.round.next(), &always, at(later));
+    }
+    assert_eq!(gate.ended_rounds.len(), 16);
+    let earlier = gate.select_round(first, &always).unwrap();
+    assert_eq!(earlier.find_close(first, &always, at(70)), None);
+}

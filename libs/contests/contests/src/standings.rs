@@ -18,6 +18,7 @@ mod history;
 mod index;
 #[cfg(test)]
 mod index_tests;
+mod part_tally;
 mod rank;
 mod ranking;
 mod ranking_json;

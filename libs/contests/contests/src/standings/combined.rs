@@ -7,7 +7,7 @@ use num_rational::BigRational;
 use num_traits::ToPrimitive as _;
 
 use self::part::{FollowedPart, PartSource};
-use super::{Counters, RankingRow, RowValue, source::TallySource};
+use super::{Counters, RankingRow, RowValue, part_tally::PartTally};
 use crate::{
     ContestRevision, Definition,
     decimal::{self, MAX_DECIMALS},
@@ -26,9 +26,6 @@ const SHOWN_DECIMALS: u8 = 2;
 const MAX_ERROR: f64 = 16.0 * f64::EPSILON;
 /// Number of slots that are kept besides twice the number of rows. Beyond it, the parts are read again.
 const SPARE_SLOTS: usize = 1_000;
-
-/// A numerator, and a positive denominator.
-pub(super) type Ratio = (i64, i64);
 
 /// A combined tally with the sources of its parts.
 pub(super) struct CombinedSource<'a> {
@@ -76,7 +73,7 @@ impl<'a> CombinedSource<'a> {
         definition: &'a Definition,
         tally: &'a Tally,
         combination: &'a Combination,
-        sources: &'a [TallySource<'a>],
+        sources: &'a [PartTally<'a>],
     ) -> Self {
         let parts = combination.parts.iter().zip(sources);
         let parts = parts.map(|(part, source)| PartSource::new((definition, tally), part, source));
@@ -205,7 +202,7 @@ impl CombinedTally {
             self.decimals = self.decimals.max(part.count_decimals());
             self.is_duration = part
                 .source
-                .tally()
+                .tally
                 .measures_time(&part.source.definition.fields);
         }
         if self

@@ -231,6 +231,17 @@ impl<'c> Column<'c> {
     }
 }
 
+impl Definition {
+    /// Returns the text that all spellings and earlier names of a shown key share.
+    pub(super) fn identify_row(&self, tally: &Tally, key: &[String]) -> String {
+        identify_key(
+            &key.join(&KEY_SEPARATOR.to_string()),
+            &self.list_key_fields(tally),
+        )
+        .into_owned()
+    }
+}
+
 /// Returns the text that all keys of one row share, whatever their spellings and earlier names.
 pub(super) fn identify_key<'k>(key: &'k str, fields: &[&BallotField]) -> Cow<'k, str> {
     if fields

@@ -8,8 +8,8 @@ use std::{
 use super::{
     Counters, FoundRow, PartColumn, Ranking, RankingIndex, RankingKind, RankingRow,
     StandingsFilter, Surroundings, TimedCounters,
-    combined::{CombinedSource, Ratio},
-    rows::identify_key,
+    combined::CombinedSource,
+    part_tally::{PartRow, PartRows, PartTally, RowVisitor},
     sorted::{RowGroup, RowReader, SortedRow, join_sort_key},
 };
 use crate::{
@@ -57,20 +57,13 @@ impl RankingInputs<'_> {
 
 /// What the ranking of one tally is made from.
 #[derive(Clone, Copy)]
-pub(super) struct TallySource<'a> {
-    pub(super) definition: &'a Definition,
+struct TallySource<'a> {
+    definition: &'a Definition,
     /// Position of the tally.
     at: usize,
-    pub(super) counters: &'a Counters,
+    counters: &'a Counters,
     index: &'a Mutex<RankingIndex>,
     period: Option<&'a Period>,
-}
-
-/// A row of a part of a combined tally.
-pub(super) struct PartRow {
-    pub(super) key: Vec<String>,
-    /// In units. `None` if it has no place.
-    pub(super) value: Option<Ratio>,
 }
 
 impl<'a> RoundSource<'a> {
@@ -159,8 +152,17 @@ impl<'a> RoundSource<'a> {
 }
 
 impl<'a> TallySource<'a> {
-    pub(super) fn tally(&self) -> &'a Tally {
+    fn tally(&self) -> &'a Tally {
         &self.definition.tallies[self.at]
+    }
+
+    fn as_part(&self) -> PartTally<'_> {
+        PartTally {
+            definition: self.definition,
+            tally: self.tally(),
+            counters: self.counters,
+            rows: self,
+        }
     }
 
     fn update_index(&self) -> MutexGuard<'a, RankingIndex> {
@@ -266,7 +268,8 @@ impl<'a> TallySource<'a> {
             .unwrap_or_else(std::sync::PoisonError::into_inner);
         // A panic leaves nothing that is half updated.
         let mut combined = known.take().unwrap_or_default();
-        let source = CombinedSource::new(self.definition, self.tally(), combination, parts);
+        let parts = Vec::from_iter(parts.iter().map(TallySource::as_part));
+        let source = CombinedSource::new(self.definition, self.tally(), combination, &parts);
         combined.update(&source);
         let combined = known.insert(combined);
 
@@ -293,38 +296,7 @@ impl<'a> TallySource<'a> {
         });
     }
 
-    /// Calls `read` with the sort keys of all rows, and with a function that returns the row with an id.
-    pub(super) fn read_as_part(
-        &self,
-        read: impl FnOnce(&TextMap<()>, &dyn Fn(&str) -> Option<PartRow>),
-    ) {
-        let tally = self.tally();
-        if tally.method == Method::Runoff {
-            return self.read_runoff_as_part(read);
-        }
-
-        let mut index = self.update_index();
-        index.add_tally(self.definition, self.at);
-        let sorted = &index.sorted[&self.at];
-        let reader = RowReader::new(self.definition, tally, self.counters);
-
-        read(&sorted.sort_keys, &|id| {
-            let row = sorted.read_row(&reader, id)?;
-            let value = match row.group {
-                RowGroup::Ranked | RowGroup::OnlyListed(_) => row.value,
-                _ => None,
-            };
-            Some(PartRow {
-                key: self.show_key(&index, &row.key),
-                value: value.map(|value| (value.numerator, value.denominator)),
-            })
-        });
-    }
-
-    fn read_runoff_as_part(
-        &self,
-        read: impl FnOnce(&TextMap<()>, &dyn Fn(&str) -> Option<PartRow>),
-    ) {
+    fn read_runoff_as_part(&self, read: &mut RowVisitor<'_>) {
         let mut ranking = Ranking::default();
         self.fill_runoff(&mut ranking, StandingsFilter::default());
         let count_votes = |row: &RankingRow| row.value.as_ref().map_or(0, |value| value.units);
@@ -372,6 +344,32 @@ impl<'a> TallySource<'a> {
             }));
         }
         shown
+    }
+}
+
+impl PartRows for TallySource<'_> {
+    fn read_rows(&self, read: &mut RowVisitor<'_>) {
+        let tally = self.tally();
+        if tally.method == Method::Runoff {
+            return self.read_runoff_as_part(read);
+        }
+
+        let mut index = self.update_index();
+        index.add_tally(self.definition, self.at);
+        let sorted = &index.sorted[&self.at];
+        let reader = RowReader::new(self.definition, tally, self.counters);
+
+        read(&sorted.sort_keys, &|id| {
+            let row = sorted.read_row(&reader, id)?;
+            let value = match row.group {
+                RowGroup::Ranked | RowGroup::OnlyListed(_) => row.value,
+                _ => None,
+            };
+            Some(PartRow {
+                key: self.show_key(&index, &row.key),
+                value: value.map(|value| (value.numerator, value.denominator)),
+            })
+        });
     }
 }
 
@@ -448,15 +446,4 @@ fn parse_key(values: &[String], fields: &[&BallotField]) -> Option<String> {
         })
         .collect::<Option<_>>()?;
     (values.len() == fields.len()).then(|| parts.join(&KEY_SEPARATOR.to_string()))
-}
-
-impl Definition {
-    /// Returns the text that all spellings and earlier names of a shown key share.
-    pub(super) fn identify_row(&self, tally: &Tally, key: &[String]) -> String {
-        identify_key(
-            &key.join(&KEY_SEPARATOR.to_string()),
-            &self.list_key_fields(tally),
-        )
-        .into_owned()
-    }
 }

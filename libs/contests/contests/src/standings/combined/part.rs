@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use num_rational::BigRational;
 use num_traits::{ToPrimitive as _, Zero as _};
 
-use super::{Ratio, divide};
+use super::divide;
 use crate::{
     Definition, decimal,
     definition::{BallotField, Measure, Part, PartYield, Tally, WEIGHT_DECIMALS},
     standings::{
+        part_tally::{PartTally, Ratio},
         sorted::{extract_id, extract_tie},
-        source::TallySource,
     },
     text_map::TextMap,
 };
@@ -19,7 +19,7 @@ use crate::{
 /// A part, and the fields whose keys it must give the names of the combined tally.
 pub(super) struct PartSource<'a> {
     pub(super) part: &'a Part,
-    pub(super) source: &'a TallySource<'a>,
+    pub(super) source: &'a PartTally<'a>,
     /// The fields of both keys, those of the part second.
     fields: Vec<(&'a BallotField, &'a BallotField)>,
 }
@@ -28,9 +28,9 @@ impl<'a> PartSource<'a> {
     pub(super) fn new(
         (definition, tally): (&'a Definition, &'a Tally),
         part: &'a Part,
-        source: &'a TallySource<'a>,
+        source: &'a PartTally<'a>,
     ) -> Self {
-        let others = source.definition.list_key_fields(source.tally());
+        let others = source.definition.list_key_fields(source.tally);
         let fields = definition.list_key_fields(tally).into_iter().zip(others);
         Self {
             part,
@@ -47,7 +47,7 @@ impl<'a> PartSource<'a> {
 
     /// Returns the decimals of its values.
     pub(super) fn count_decimals(&self) -> u8 {
-        let field = self.source.tally().measure.field();
+        let field = self.source.tally.measure.field();
         field.map_or(0, |field| self.source.definition.fields[field].decimals)
     }
 }
@@ -92,7 +92,7 @@ impl FollowedPart {
         part: &PartSource<'_>,
         mut find_slot: impl FnMut(&[String]) -> usize,
     ) {
-        part.source.read_as_part(|sort_keys, read_row| {
+        part.source.rows.read_rows(&mut |sort_keys, read_row| {
             for (sort_key, _, new) in self.sort_keys.list_changes(sort_keys) {
                 if new.is_some()
                     && let Some(mut row) = read_row(extract_id(sort_key))
@@ -109,7 +109,7 @@ impl FollowedPart {
 
     /// Fills the cells of this many slots. Rows move up to the places of those that were left out.
     pub(super) fn fill_cells(&mut self, part: &PartSource<'_>, slots: usize) {
-        let (tally, yields) = (part.source.tally(), &part.part.yields);
+        let (tally, yields) = (part.source.tally, &part.part.yields);
         let can_add_rows = matches!(tally.measure, Measure::Count | Measure::Sum(_))
             && !matches!(yields, PartYield::Points(_));
         let most_votes_win = tally.measure == Measure::Count && tally.order.is_descending();
@@ -210,7 +210,7 @@ impl FollowedPart {
         part: &PartSource<'_>,
         keys: &mut [(usize, Option<Vec<String>>)],
     ) {
-        part.source.read_as_part(|_, read_row| {
+        part.source.rows.read_rows(&mut |_, read_row| {
             for (slot, key) in keys.iter_mut().filter(|(_, key)| key.is_none()) {
                 if let Some(position) = self.cells[*slot].position
                     && let Some((sort_key, _)) = self.rows.iter_from(position as usize).next()

@@ -2,14 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::model::{Model, Rule, Table, find_rule};
+use super::model::{Model, POINTS, Rule, Table, find_rule};
 
 /// Values of the ranked field.
 pub const SONGS: [&str; 5] = ["A", "B", "C", "D", "E"];
-pub const POINTS: [i64; 3] = [5, 2, 1];
-
-/// A part of a combined tally: its tally, its weight, and `value`, `share` or `points`.
-pub type PartRule = (&'static str, f64, &'static str);
 
 /// Numbers that are higher in a better row, and its values in hundredths.
 type RatedRow = (Vec<i64>, Vec<Option<i64>>);

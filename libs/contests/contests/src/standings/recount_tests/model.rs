@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{
-    SUMMER_TIME, TEAMS, TEXTS,
-    methods::{POINTS, PartRule},
-};
+use super::{SUMMER_TIME, TEAMS, TEXTS};
 use crate::standings::RankingRow;
+
+/// Points for the first places.
+pub const POINTS: [i64; 3] = [5, 2, 1];
+
+/// A part of a combined tally: its tally, its weight, and `value`, `share` or `points`.
+pub type PartRule = (&'static str, f64, &'static str);
 
 /// A tally.
 pub struct Rule {

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use schema::other_kinds::{DEFINITION, name_definition};
-use serde_json::Value;
 
-use crate::{desired::ObjectPair, view};
+use crate::desired::ObjectPair;
 
 /// Marks the objects whose definition the revision creates or changes.
 pub(crate) fn mark_new_definitions(pairs: &mut [ObjectPair]) {
@@ -22,15 +21,4 @@ pub(crate) fn mark_new_definitions(pairs: &mut [ObjectPair]) {
         desired.has_new_definition =
             desired.kind.is_custom && new.contains(&name_definition(desired.kind));
     }
-}
-
-/// Returns true if the objects of a definition can store a status.
-pub(crate) fn may_have_status(definition: &Value) -> bool {
-    view::list(definition, "/spec/versions")
-        .iter()
-        .any(|version| {
-            let schema = &version["schema"]["openAPIV3Schema"];
-            !schema["properties"]["status"].is_null()
-                || schema["x-kubernetes-preserve-unknown-fields"] == true
-        })
 }

@@ -16,7 +16,6 @@ use sha2::{Digest as _, Sha256};
 use task_model::{ExtraKind, ObjectRef, Problem, Rendered, record::RenderedObject};
 use task_model::{annotations::SPEC_HASH, trial::COPY_LABEL};
 
-use crate::definitions;
 use crate::{fields, scaled_workloads::list_scaled_workloads, secrets, task::Task, view};
 
 /// Object to apply.
@@ -92,7 +91,7 @@ pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObje
         .collect();
     let manifests = rendered.objects.iter().map(|object| &object.manifest);
     let without_status: BTreeSet<_> = manifests
-        .filter(|manifest| is_definition(manifest) && !definitions::may_have_status(manifest))
+        .filter(|manifest| is_definition(manifest) && !may_have_status(manifest))
         .map(|manifest| view::text(manifest, "/metadata/name"))
         .collect();
 
@@ -109,6 +108,17 @@ pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObje
         }
     }
     all
+}
+
+/// Returns true if the objects of a definition can store a status.
+fn may_have_status(definition: &Value) -> bool {
+    view::list(definition, "/spec/versions")
+        .iter()
+        .any(|version| {
+            let schema = &version["schema"]["openAPIV3Schema"];
+            !schema["properties"]["status"].is_null()
+                || schema["x-kubernetes-preserve-unknown-fields"] == true
+        })
 }
 
 fn find_kind(object: &RenderedObject, extra_kinds: &[ExtraKind]) -> Option<&'static AllowedKind> {

@@ -4,8 +4,7 @@ use std::rc::Rc;
 
 use crate::{
     node::{Data, MapEntry, Position, YamlNode},
-    redact::redact_key,
-    report::REDACTED,
+    redaction_mark::{REDACTED, redact_key},
 };
 
 /// A node within an object. Cheap to clone; the path is formatted only when a problem needs it.

@@ -5,7 +5,8 @@ use task_model::{Rendered, SourceFile};
 
 use crate::{
     SecretCopies,
-    report::{REDACTED, Report},
+    redaction_mark::{REDACTED, redact_key},
+    report::Report,
 };
 
 #[cfg(test)]
@@ -146,13 +147,4 @@ fn hide_values(value: &Value) -> Value {
             .collect(),
         _ => REDACTED.into(),
     }
-}
-
-/// Returns a key, or [`REDACTED`] if the key may contain a secret value. In `{password:VALUE}`, which lacks a space,
-/// the value is part of the key.
-pub(crate) fn redact_key(key: &str) -> &str {
-    let valid = key
-        .bytes()
-        .all(|b| b.is_ascii_alphanumeric() || b"-._/".contains(&b));
-    if valid { key } else { REDACTED }
 }

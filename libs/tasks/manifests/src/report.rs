@@ -2,10 +2,8 @@
 
 use task_model::{Problem, limits};
 
-use crate::{field::Field, node::Position};
+use crate::{field::Field, node::Position, redaction_mark::REDACTED};
 
-/// Replacement for a hidden value.
-pub const REDACTED: &str = "[redacted]";
 /// Number of problems listed per run. Further ones are only counted.
 const MAX_LISTED_PROBLEMS: usize = 1_000;
 

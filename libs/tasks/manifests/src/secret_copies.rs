@@ -7,7 +7,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::{annotations::SECRET_COPIES, report::REDACTED};
+use crate::{annotations::SECRET_COPIES, redaction_mark::REDACTED};
 
 /// Length of a text, and the start and end of each secret part, in bytes. Without parts, all of the text is secret.
 type Mark = (usize, Vec<(usize, usize)>);

@@ -7,7 +7,8 @@ use crate::{
     field::Field,
     object::Object,
     policy::annotations::{ENCRYPTED, SECRET_COPIES},
-    report::{REDACTED, Report},
+    redaction_mark::REDACTED,
+    report::Report,
 };
 
 const SOPS_VALUE: &[u8] = b"ENC[AES256_GCM,data:";

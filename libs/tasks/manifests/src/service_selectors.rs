@@ -1,6 +1,7 @@
-//! Warns about Services whose selector is probably misspelled.
+//! Matches Services with pods, and warns about selectors that are probably misspelled.
 
 use schema::kinds::Kind;
+use serde_json::Value;
 use task_model::{SourceFile, Tenant};
 
 use crate::{field::Field, object::Object, report::Report};
@@ -12,6 +13,14 @@ const MIN_VALUE_LENGTH: usize = 3;
 
 /// Labels of a pod, or those that a selector requires.
 type Labels<'n> = Vec<(&'n str, Field<'n>)>;
+
+/// Returns true if a Service leads to pods with these labels.
+pub fn selects(service: &Value, labels: &Value) -> bool {
+    let selector = service["spec"]["selector"]
+        .as_object()
+        .filter(|selector| !selector.is_empty());
+    selector.is_some_and(|selector| selector.iter().all(|(key, value)| labels[key] == *value))
+}
 
 /// Warns about each Service that selects no pod of the task, but would if the value of one label were spelled like that
 /// of a pod. Any other selector may be meant for pods of another task.

@@ -4,8 +4,7 @@
 use schema::other_kinds::DEFINITION;
 use serde_json::Value;
 
-use super::order::selects;
-use crate::object::Object;
+use crate::{object::Object, service_selectors::selects};
 
 /// Webhook or API service of the task.
 pub struct Guard<'v> {

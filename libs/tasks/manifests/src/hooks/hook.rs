@@ -2,7 +2,6 @@
 
 use schema::kinds::Kind;
 
-use super::keep::ARGO_OPTIONS;
 use crate::{field::Field, object::Object, report::Report};
 
 /// Helm's events at which the object is applied, separated by commas.
@@ -13,6 +12,8 @@ pub const HELM_WEIGHT: &str = "helm.sh/hook-weight";
 pub const ARGO_HOOK: &str = "argocd.argoproj.io/hook";
 /// Order among the objects of one phase, lowest first.
 pub const ARGO_WAVE: &str = "argocd.argoproj.io/sync-wave";
+/// Options of Argo CD, separated by commas.
+pub const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
 
 /// Options with which Argo CD deletes and creates an object in each sync.
 pub const RECREATE_OPTIONS: [&str; 2] = ["Force=true", "Replace=true"];

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::hook::list_contains;
+use super::hook::{ARGO_OPTIONS, list_contains};
 use crate::policy::annotations::{ON_DELETE, UPDATE};
 
 /// `keep`: Helm deletes the object neither in an upgrade nor with its release.
@@ -11,8 +11,6 @@ pub const HELM_POLICY: &str = "helm.sh/resource-policy";
 const FLUX_PRUNE: &str = "kustomize.toolkit.fluxcd.io/prune";
 /// `IfNotPresent`: Flux creates the object, and never updates it.
 pub const FLUX_APPLY: &str = "kustomize.toolkit.fluxcd.io/ssa";
-/// Options of Argo CD, separated by commas.
-pub const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
 
 /// Maps, keys and values that keep the values of a setting.
 const NEVER_MARKS: [(&str, &str, &str); 3] = [

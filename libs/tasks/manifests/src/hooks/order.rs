@@ -16,6 +16,7 @@ use crate::{
     object::Object,
     policy::annotations::{DEPENDS_ON, locate_dependency, parse_dependencies},
     report::Report,
+    service_selectors::selects,
 };
 
 /// Number of objects that one object is made to wait for. The lists of a task grow with the square of its size.
@@ -235,14 +236,6 @@ fn report_ignored_order(object: &Object, field: &Field<'_>, message: String, rep
     } else {
         report.warn(field, ORDER_IGNORED, message);
     }
-}
-
-/// Returns true if a Service leads to pods with these labels.
-pub(super) fn selects(service: &Value, labels: &Value) -> bool {
-    let selector = service["spec"]["selector"]
-        .as_object()
-        .filter(|selector| !selector.is_empty());
-    selector.is_some_and(|selector| selector.iter().all(|(key, value)| labels[key] == *value))
 }
 
 /// Returns the indexes of the steps, earliest step first.

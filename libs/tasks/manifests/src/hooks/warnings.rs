@@ -4,10 +4,10 @@ use schema::kinds::Kind;
 
 use super::{
     hook::{
-        ARGO_HOOK, ARGO_WAVE, HELM_HOOK, HELM_WEIGHT, Hook, RECREATE_OPTIONS, is_recreated_job,
-        split_list,
+        ARGO_HOOK, ARGO_OPTIONS, ARGO_WAVE, HELM_HOOK, HELM_WEIGHT, Hook, RECREATE_OPTIONS,
+        is_recreated_job, split_list,
     },
-    keep::{ARGO_OPTIONS, FLUX_APPLY, HELM_POLICY, KEEP_ANNOTATIONS},
+    keep::{FLUX_APPLY, HELM_POLICY, KEEP_ANNOTATIONS},
 };
 use crate::{field::Field, object::Object, policy::annotations::refuse_never_mark, report::Report};
 

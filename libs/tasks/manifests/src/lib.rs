@@ -52,6 +52,7 @@ mod scaling_rules;
 mod schema_check;
 mod secret_copies;
 mod service_selectors;
+mod stand_in_check;
 mod stand_ins;
 #[cfg(test)]
 mod tests;
@@ -246,7 +247,7 @@ fn check_objects(
             None => schema_check::check_metadata(&object.root(), report),
         }
         rules::check(object, report);
-        stand_ins::check(object, report);
+        stand_in_check::check(object, report);
         warnings::check(object, report);
         policy::check(object, tenant, defaults, report);
     }

@@ -1,10 +1,9 @@
 //! Extracts objects from documents: flattens lists and checks kinds.
 
 use schema::kinds::AllowedKind;
-use task_model::{Problem, SourceFile, Tenant};
+use task_model::{Problem, SourceFile, Tenant, annotations::SECRET_COPIES};
 
 use crate::{
-    annotations::SECRET_COPIES,
     autoscaling_v1,
     field::Field,
     files,

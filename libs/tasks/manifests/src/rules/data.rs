@@ -4,7 +4,8 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 
 use super::{check_syntax_at, resources, selector};
 use crate::{
-    field::Field, names, redaction_mark::REDACTED, report::Report, stand_ins::report_redacted_value,
+    field::Field, names, redaction_mark::REDACTED, report::Report,
+    stand_in_check::report_redacted_value,
 };
 
 /// Total size of the values in a ConfigMap or Secret (`MaxSecretSize`).

@@ -13,6 +13,9 @@
 
 use crate::TypeSchema;
 
+/// Kind of the objects that define custom resources.
+pub const DEFINITION: &str = "CustomResourceDefinition";
+
 /// Defines [`Kind`] and [`ALLOWED_KINDS`] from the same rows.
 macro_rules! define_kinds {
     ($($kind:ident, $api:ident, $plural:literal, $tier:literal, $pods:ident, $provides:ident, $names:expr;)+) => {
@@ -341,7 +344,7 @@ impl AllowedKind {
 
     /// Returns true if deleting an object of the kind also deletes other objects: a Namespace, or a definition.
     pub fn contains_objects(&self) -> bool {
-        self.is("Namespace") || self.is(crate::other_kinds::DEFINITION)
+        self.is("Namespace") || self.is(DEFINITION)
     }
 
     /// Returns true if objects of the kind hold data: volumes and their claims.

@@ -8,10 +8,8 @@ use std::{
 
 use serde_json::Value;
 
+pub use crate::kinds::DEFINITION;
 use crate::kinds::{AllowedKind, EXTRA_KIND, split_api_version};
-
-/// Kind of the objects that define custom resources.
-pub const DEFINITION: &str = "CustomResourceDefinition";
 
 const ADMISSION: &str = "admissionregistration.k8s.io";
 const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io";

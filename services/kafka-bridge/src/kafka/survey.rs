@@ -4,11 +4,11 @@ use std::{collections::BTreeMap, time::Duration};
 
 use rdkafka::{
     Offset, TopicPartitionList,
-    consumer::Consumer as _,
+    consumer::{BaseConsumer, Consumer as _, ConsumerContext},
     error::{KafkaError, KafkaResult, RDKafkaErrorCode},
 };
 
-use super::{consumer::Consumer, topic_id::fetch_topic_id};
+use super::topic_id::fetch_topic_id;
 use crate::offsets::{PartitionOffsets, PartitionStart, TopicId};
 
 /// Time limit for each request to Kafka.
@@ -31,7 +31,10 @@ impl Survey {
 }
 
 /// Surveys all partitions of a topic.
-pub(super) fn survey_topic(consumer: &Consumer, topic: &str) -> KafkaResult<Survey> {
+pub(super) fn survey_topic(
+    consumer: &BaseConsumer<impl ConsumerContext>,
+    topic: &str,
+) -> KafkaResult<Survey> {
     let metadata = consumer.fetch_metadata(Some(topic), REQUEST_TIMEOUT)?;
     let described = metadata
         .topics()
@@ -51,7 +54,7 @@ pub(super) fn survey_topic(consumer: &Consumer, topic: &str) -> KafkaResult<Surv
 
 /// Surveys the given partitions.
 pub(super) fn survey_partitions(
-    consumer: &Consumer,
+    consumer: &BaseConsumer<impl ConsumerContext>,
     topic: &str,
     partitions: &[i32],
 ) -> KafkaResult<Survey> {

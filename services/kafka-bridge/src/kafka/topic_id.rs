@@ -4,17 +4,16 @@ use std::{ffi::CString, ptr, time::Duration};
 
 use rdkafka::{
     bindings as sys,
-    consumer::Consumer as _,
+    consumer::{BaseConsumer, Consumer as _, ConsumerContext},
     error::{KafkaError, KafkaResult, RDKafkaErrorCode},
 };
 
-use super::consumer::Consumer;
 use crate::offsets::TopicId;
 
 /// Returns the current id of a topic.
 #[expect(unsafe_code, reason = "calls librdkafka")]
 pub(super) fn fetch_topic_id(
-    consumer: &Consumer,
+    consumer: &BaseConsumer<impl ConsumerContext>,
     topic: &str,
     timeout: Duration,
 ) -> KafkaResult<TopicId> {

@@ -26,6 +26,7 @@ use crate::{
     failure::Failure,
     json::text,
     names,
+    store::Store,
 };
 use query::Query;
 use route::{Route, Target};
@@ -121,7 +122,7 @@ async fn handle_request(
         .map_err(|e| Failure::bad_request(e.to_string()))?;
 
     match route::parse_path(head.uri.path(), &accept, &|| {
-        cluster.read_store(crate::resource::list_custom)
+        cluster.read_store(Store::list_custom_resources)
     })? {
         Route::Fixed(document) => {
             require_method(&head.method, &Method::GET).map(|()| json_response(200, &document))

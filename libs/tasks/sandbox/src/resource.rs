@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 mod added;
 
-pub(crate) use added::{define_resources, find_any, list_builtin, list_custom, list_stored};
+pub(crate) use added::{define_resources, find_any, list_builtin};
 
 /// One resource of the API.
 #[derive(Debug)]

@@ -56,7 +56,8 @@ pub(crate) fn restore_archived(
     {
         restore_resource(store, controllers, archive, resource);
     }
-    for resource in resource::list_stored(store)
+    for resource in store
+        .list_stored_resources()
         .into_iter()
         .filter(|resource| resource.is_custom)
     {

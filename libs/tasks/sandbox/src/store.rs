@@ -6,6 +6,7 @@ mod object_map;
 
 use std::{collections::VecDeque, ops::RangeInclusive, sync::Arc};
 
+use schema::other_kinds::DEFINITION;
 use serde_json::Value;
 
 use crate::{
@@ -231,9 +232,23 @@ impl Store {
         found
     }
 
+    /// Returns the resources that the stored definitions add.
+    pub(crate) fn list_custom_resources(&self) -> Vec<&'static Resource> {
+        self.list(resource::resource_of_kind(DEFINITION), "")
+            .flat_map(|(_, definition)| resource::define_resources(definition))
+            .collect()
+    }
+
+    /// Returns each resource that the store may have objects of, in one version.
+    pub(crate) fn list_stored_resources(&self) -> Vec<&'static Resource> {
+        let mut all = [resource::list_builtin(), self.list_custom_resources()].concat();
+        all.dedup_by_key(|resource| resource.index());
+        all
+    }
+
     /// Returns all objects.
     pub(crate) fn iter_objects(&self) -> impl Iterator<Item = (&Key, &Arc<Value>)> {
-        resource::list_stored(self)
+        self.list_stored_resources()
             .into_iter()
             .flat_map(|resource| self.list(resource, ""))
     }

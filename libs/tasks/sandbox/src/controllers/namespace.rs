@@ -6,7 +6,7 @@ use super::{MANAGER, Reconciliation, View, delete_object, is_terminating};
 use crate::{
     api::{Call, Verb},
     json::{items, put},
-    resource::{list_stored, resource_of_kind},
+    resource::resource_of_kind,
     store::Key,
 };
 
@@ -38,7 +38,8 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation
 fn delete_content(view: View, key: &Key, object: &Value) -> Reconciliation {
     let mut plan = Reconciliation::default();
     let mut empty = true;
-    for resource in list_stored(view.store).into_iter().filter(|r| r.namespaced) {
+    let resources = view.store.list_stored_resources();
+    for resource in resources.into_iter().filter(|r| r.namespaced) {
         for (inside, object) in view.store.list(resource, &key.name) {
             empty = false;
             if !is_terminating(object) {

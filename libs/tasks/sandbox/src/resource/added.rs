@@ -3,18 +3,11 @@
 
 use std::sync::{LazyLock, PoisonError, RwLock};
 
-use schema::{
-    TypeSchema,
-    kinds::NameRule,
-    other_kinds::{DEFINITION, KUBERNETES_KINDS},
-};
+use schema::{TypeSchema, kinds::NameRule, other_kinds::KUBERNETES_KINDS};
 use serde_json::{Value, json};
 
-use super::{RESOURCES, Resource, ResourceIndex, empty_status, other, resource_of_kind};
-use crate::{
-    json::{flag, items, text},
-    store::Store,
-};
+use super::{RESOURCES, Resource, ResourceIndex, empty_status, other};
+use crate::json::{flag, items, text};
 
 /// Schema of objects that have `metadata`, and any other fields.
 pub(super) static OPEN_SCHEMA: LazyLock<TypeSchema> = LazyLock::new(|| {
@@ -81,21 +74,6 @@ pub(crate) fn list_builtin() -> Vec<&'static Resource> {
         .iter()
         .chain(added.iter().copied().filter(|r| !r.is_custom))
         .collect()
-}
-
-/// Returns the resources that the store's definitions add.
-pub(crate) fn list_custom(store: &Store) -> Vec<&'static Resource> {
-    store
-        .list(resource_of_kind(DEFINITION), "")
-        .flat_map(|(_, definition)| define_resources(definition))
-        .collect()
-}
-
-/// Returns each resource that a store may have objects of, in one version.
-pub(crate) fn list_stored(store: &Store) -> Vec<&'static Resource> {
-    let mut all = [list_builtin(), list_custom(store)].concat();
-    all.dedup_by_key(|resource| resource.index());
-    all
 }
 
 /// Returns the resource of each version that a definition serves.

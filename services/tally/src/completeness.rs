@@ -50,8 +50,8 @@ use self::{
 };
 
 pub(crate) use self::{
-    in_flight::InFlightTracker,
-    processes::{CountingProcesses, Reports},
+    in_flight::{InFlightTracker, Reports},
+    processes::CountingProcesses,
     reports::ReportPublisher,
     signals::read_signal,
 };

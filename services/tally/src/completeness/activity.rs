@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::processes::Reports;
+use super::in_flight::Reports;
 
 /// Longest time between two reads of the reports that misses nothing. They name a round for a minute after its batches.
 const MAX_READ_GAP: Duration = Duration::from_secs(30);

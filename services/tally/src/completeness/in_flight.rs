@@ -32,6 +32,9 @@ const BUSY_AFTER_RETURN: Duration = Duration::from_secs(10);
 /// a delay. Whoever postpones the batch again tracks it from then on.
 const MAX_POSTPONED_TIME: Duration = Duration::from_mins(4);
 
+/// Last report of every counting process, including this one.
+pub(crate) type Reports = BTreeMap<Uuid, InFlightReport>;
+
 /// Tracks the batches in flight of this process, and the signals that it received.
 #[derive(Default)]
 pub struct InFlightTracker {

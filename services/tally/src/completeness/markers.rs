@@ -26,7 +26,8 @@ use uuid::Uuid;
 
 use super::{
     ballot_queues::BallotQueue,
-    processes::{CountingProcesses, READ_PAUSE, Reports},
+    in_flight::Reports,
+    processes::{CountingProcesses, READ_PAUSE},
     signals::marker_key,
 };
 

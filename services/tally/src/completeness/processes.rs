@@ -5,7 +5,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, HashMap},
+    collections::HashMap,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -17,8 +17,9 @@ use tokio::time::sleep;
 use uuid::Uuid;
 
 use super::{
-    activity::RoundActivity, ballot_queues::have_postponed_batches_returned,
-    in_flight::InFlightTracker,
+    activity::RoundActivity,
+    ballot_queues::have_postponed_batches_returned,
+    in_flight::{InFlightTracker, Reports},
 };
 
 /// Pause between two looks at the reports while waiting for one.
@@ -29,9 +30,6 @@ const MAX_SILENCE: Duration = Duration::from_secs(3);
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of further reports after which one is newer than a read. The first may only have been published later.
 const COVERING_REPORTS: usize = 2;
-
-/// Last report of every counting process, including this one.
-pub(crate) type Reports = BTreeMap<Uuid, InFlightReport>;
 
 /// The processes that count ballots, including this one. Reads their reports.
 pub(crate) struct CountingProcesses {

@@ -6,11 +6,16 @@ use client::Contest;
 use contests::{
     Definition, decimal,
     definition::{BallotField, COMMON_FIELDS, FieldType, find_label},
+    export::CURRENT,
 };
 use document::csv::normalize_name;
 use serde_json::Value;
 
-use super::{Fields, exported::ExportColumn, places::PlaceColumn};
+use super::{
+    Fields,
+    exported::{ExportColumn, REMOVED_COLUMN},
+    places::PlaceColumn,
+};
 use crate::options::DecimalMark;
 
 /// Names that pandas and R give a column of row numbers when they read it.
@@ -216,4 +221,70 @@ impl ColumnNames {
         }
         Ok(renamed)
     }
+}
+
+/// Marks the columns of an export, if these are its names. A field may be called `verdict` or `time`, too, but then it
+/// has another column.
+pub fn find_export_columns(names: &[String], columns: &mut [Column], expected: &ColumnNames) {
+    let find = |columns: &[Column], name: &str| {
+        names
+            .iter()
+            .position(|own| own == name)
+            .filter(|position| holds_no_field(columns, *position, expected))
+    };
+
+    let Some(verdict) = find(columns, "verdict") else {
+        return;
+    };
+    columns[verdict] = Column::Export(ExportColumn::Verdict {
+        is_ignored: columns[verdict] == Column::Ignored,
+    });
+    if let Some(time) = find(columns, "time") {
+        columns[time] = Column::Ignored;
+    }
+
+    for (name, column) in names.iter().zip(columns) {
+        match name.split_once('.') {
+            Some((CURRENT, field)) if expected.is_field(field) => {
+                *column = Column::Export(ExportColumn::Current(field.to_owned()));
+            }
+            _ if name == REMOVED_COLUMN => *column = Column::Export(ExportColumn::Removed),
+            _ => {}
+        }
+    }
+}
+
+/// Returns whether the column at `position` is anything but the only column of a field.
+fn holds_no_field(columns: &[Column], position: usize, expected: &ColumnNames) -> bool {
+    match &columns[position] {
+        Column::Field(field) if expected.is_field(field) => {
+            columns
+                .iter()
+                .filter(|other| **other == columns[position])
+                .count()
+                > 1
+        }
+        _ => true,
+    }
+}
+
+/// Returns a field whose columns are not the places from 1 on, each once, or that also has a column of its own. Columns
+/// such as `12`, `10` and `8` are points, and no places.
+pub fn find_misnumbered(columns: &[Column]) -> Option<&str> {
+    let places = columns.iter().filter_map(|column| match column {
+        Column::Place(place) => Some(place),
+        _ => None,
+    });
+
+    places.clone().map(|own| own.field.as_str()).find(|field| {
+        let mut numbers = Vec::from_iter(
+            places
+                .clone()
+                .filter(|own| own.field == *field)
+                .map(|own| own.place),
+        );
+        numbers.sort_unstable();
+        !numbers.iter().copied().eq(1..=numbers.len())
+            || columns.contains(&Column::Field((*field).to_owned()))
+    })
 }

@@ -9,10 +9,7 @@ use contests::{
 };
 use serde_json::Value;
 
-use super::{
-    Fields,
-    columns::{Column, ColumnNames},
-};
+use super::Fields;
 
 /// Column with the fields whose choice or text is removed. No field can have this name.
 pub const REMOVED_COLUMN: &str = "removed.fields";
@@ -27,51 +24,6 @@ pub enum ExportColumn {
     Removed,
     /// Value of this field after a rename.
     Current(String),
-}
-
-/// Marks the columns of an export, if these are its names. A field may be called `verdict` or `time`, too, but then it
-/// has another column.
-pub fn find_export_columns(names: &[String], columns: &mut [Column], expected: &ColumnNames) {
-    let find = |columns: &[Column], name: &str| {
-        names
-            .iter()
-            .position(|own| own == name)
-            .filter(|position| holds_no_field(columns, *position, expected))
-    };
-
-    let Some(verdict) = find(columns, "verdict") else {
-        return;
-    };
-    columns[verdict] = Column::Export(ExportColumn::Verdict {
-        is_ignored: columns[verdict] == Column::Ignored,
-    });
-    if let Some(time) = find(columns, "time") {
-        columns[time] = Column::Ignored;
-    }
-
-    for (name, column) in names.iter().zip(columns) {
-        match name.split_once('.') {
-            Some((CURRENT, field)) if expected.is_field(field) => {
-                *column = Column::Export(ExportColumn::Current(field.to_owned()));
-            }
-            _ if name == REMOVED_COLUMN => *column = Column::Export(ExportColumn::Removed),
-            _ => {}
-        }
-    }
-}
-
-/// Returns whether the column at `position` is anything but the only column of a field.
-fn holds_no_field(columns: &[Column], position: usize, expected: &ColumnNames) -> bool {
-    match &columns[position] {
-        Column::Field(field) if expected.is_field(field) => {
-            columns
-                .iter()
-                .filter(|other| **other == columns[position])
-                .count()
-                > 1
-        }
-        _ => true,
-    }
 }
 
 impl ExportColumn {

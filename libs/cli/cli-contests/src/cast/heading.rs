@@ -11,9 +11,7 @@ use document::{
 
 use self::failures::{duplicate_column, missing_heading, unknown_columns};
 use super::{
-    columns::{Column, ColumnNames, ExpectedColumns},
-    exported::find_export_columns,
-    places::find_misnumbered,
+    columns::{Column, ColumnNames, ExpectedColumns, find_export_columns, find_misnumbered},
     text::TextFile,
     unreadable,
 };

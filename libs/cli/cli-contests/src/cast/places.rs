@@ -7,7 +7,7 @@ use contests::{
     spelling::fold_accents,
 };
 
-use super::{Fields, columns::Column};
+use super::Fields;
 
 /// The first places in words, in the languages of the voting pages.
 const ORDINALS: [[&str; 2]; 10] = [
@@ -35,7 +35,7 @@ pub struct PlaceColumn {
     /// Name of the field.
     pub field: String,
     /// From 1.
-    place: usize,
+    pub place: usize,
     /// `None` without a contest.
     rules: Option<Arc<BallotField>>,
 }
@@ -156,25 +156,4 @@ fn is_named(field: &BallotField, wanted: &str) -> bool {
                 drop_common_words(label.split(|character: char| !character.is_alphanumeric()));
             find_label(std::iter::once((own.trim(), None)), wanted).is_some()
         })
-}
-
-/// Returns a field whose columns are not the places from 1 on, each once, or that also has a column of its own. Columns
-/// such as `12`, `10` and `8` are points, and no places.
-pub fn find_misnumbered(columns: &[Column]) -> Option<&str> {
-    let places = columns.iter().filter_map(|column| match column {
-        Column::Place(place) => Some(place),
-        _ => None,
-    });
-
-    places.clone().map(|own| own.field.as_str()).find(|field| {
-        let mut numbers = Vec::from_iter(
-            places
-                .clone()
-                .filter(|own| own.field == *field)
-                .map(|own| own.place),
-        );
-        numbers.sort_unstable();
-        !numbers.iter().copied().eq(1..=numbers.len())
-            || columns.contains(&Column::Field((*field).to_owned()))
-    })
 }

@@ -15,11 +15,11 @@ use serde_json::{Value, value::RawValue};
 use self::survey::survey_table;
 use super::{
     Fields,
-    columns::{Column, ColumnNames, ExpectedColumns},
+    columns::{Column, ColumnNames, ExpectedColumns, find_misnumbered},
     exported::ExportReader,
     heading::Heading,
     notation::Notations,
-    places::{PlaceColumn, find_misnumbered},
+    places::PlaceColumn,
     text::{TextFile, TextReader},
     unreadable,
 };

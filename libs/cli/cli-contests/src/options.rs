@@ -5,10 +5,10 @@ mod contest;
 mod init;
 mod organizer;
 
-pub use cast::{CastOptions, DecimalMark, ReadingOptions, RowSelection};
+pub use cast::{CastOptions, DecimalMark, FileFormat, ReadingOptions, RowSelection};
 pub use contest::{
-    BallotLogOptions, BallotOptions, ContestCommand, ExportOptions, FileFormat, FormulaOptions,
-    GateOptions, GenerateOptions, StandingsOptions, parse_pair,
+    BallotLogOptions, BallotOptions, ContestCommand, ExportOptions, FormulaOptions, GateOptions,
+    GenerateOptions, StandingsOptions, parse_pair,
 };
 pub use init::{InitOptions, KindName, RankingOptions};
 pub use organizer::{

@@ -6,8 +6,6 @@ use clap::{Args, ValueEnum};
 use cli_base::options::parse_encoding;
 use encoding_rs::Encoding;
 
-use super::FileFormat;
-
 /// Options of `cast`.
 #[derive(Debug, Args)]
 pub struct CastOptions {
@@ -54,6 +52,18 @@ pub struct ReadingOptions {
     /// Decimal mark of the file, which settles numbers such as 14.566 and 1,015. The other mark separates thousands.
     #[arg(long, value_enum, value_name = "MARK")]
     pub decimal_mark: Option<DecimalMark>,
+}
+
+/// Format of a file of ballots.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub enum FileFormat {
+    /// One JSON object per line.
+    #[default]
+    Ndjson,
+    /// Table with a header row.
+    Csv,
+    /// One JSON array.
+    Json,
 }
 
 /// Mark before the decimals of a number.

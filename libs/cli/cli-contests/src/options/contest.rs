@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand};
 use cli_base::{
     options::{CsvOutput, parse_limit, parse_number},
     time::parse_time,
@@ -12,7 +12,7 @@ use jiff::Timestamp;
 
 use super::{
     AcceptLossOptions, ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions,
-    CreateContestOptions, InitOptions, RenameOptions, RevealOptions, StrikeOptions,
+    CreateContestOptions, FileFormat, InitOptions, RenameOptions, RevealOptions, StrikeOptions,
 };
 
 /// Default of `--top`.
@@ -181,18 +181,6 @@ pub struct GenerateOptions {
     /// Format of the ballots.
     #[arg(long, value_enum, default_value_t)]
     pub format: FileFormat,
-}
-
-/// Format of a file of ballots.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-pub enum FileFormat {
-    /// One JSON object per line.
-    #[default]
-    Ndjson,
-    /// Table with a header row.
-    Csv,
-    /// One JSON array.
-    Json,
 }
 
 /// Options of `contest open` and `contest close`.

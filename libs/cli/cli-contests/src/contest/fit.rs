@@ -3,6 +3,7 @@
 mod candidates;
 mod choices;
 mod column;
+mod column_use;
 mod file;
 mod numbers;
 mod objections;

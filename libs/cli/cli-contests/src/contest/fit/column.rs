@@ -9,7 +9,7 @@ use std::{
 
 use contests::{
     decimal::{self, MAX_DECIMALS},
-    definition::{DEFAULT_TEXT_LENGTH, MAX_TEXT_LENGTH, MAX_VALUES, Measure},
+    definition::{DEFAULT_TEXT_LENGTH, MAX_TEXT_LENGTH, MAX_VALUES},
     duration,
     spelling::{fold_accents, fold_typed, join_lines},
 };
@@ -17,11 +17,13 @@ use serde_json::Value;
 
 use super::{
     choices::{ListOrders, split_cell, split_choices},
+    column_use::ColumnUse,
     numbers::{NumberSurvey, NumberType},
-    survey::MAX_KEPT_ROWS,
 };
 use crate::cast::notation::UnitSurvey;
 
+/// Number of rows whose cells are kept to compare rankings.
+pub const MAX_KEPT_ROWS: usize = 200_000;
 /// Number of different values that are kept of a column.
 const MAX_KEPT_VALUES: usize = 100_000;
 /// Characters of a value that a message shows.
@@ -54,27 +56,6 @@ const ORDER_WORDS: [&str; 11] = [
 const MIN_PHONE_DIGITS: usize = 7;
 /// Fewest rows from which consecutive numbers are taken for row numbers.
 const MIN_NUMBERED_ROWS: u64 = 4;
-
-/// What a tally does with the values of a column.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ColumnUse {
-    /// Adds them up, also for an average.
-    Summed,
-    /// Compares them.
-    Best,
-    /// Counts them, or nothing. Then `007` and `5 km` are texts.
-    Other,
-}
-
-impl ColumnUse {
-    pub fn of_measure(measure: Measure) -> Self {
-        match measure {
-            Measure::Sum(_) | Measure::Average(_) => Self::Summed,
-            Measure::Best(_) => Self::Best,
-            Measure::Count => Self::Other,
-        }
-    }
-}
 
 /// Type of a field that takes all values of a column, and later ones.
 #[derive(Debug, PartialEq, Eq)]

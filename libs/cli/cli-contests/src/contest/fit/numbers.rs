@@ -6,7 +6,7 @@ use contests::{
     duration,
 };
 
-use super::column::ColumnUse;
+use super::column_use::ColumnUse;
 
 /// Fewest decimals of a decimal field. Their number cannot change after the first ballot.
 const MIN_DECIMALS: u8 = 2;

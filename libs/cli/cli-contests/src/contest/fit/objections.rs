@@ -6,7 +6,8 @@ use contests::definition::{Measure, Order};
 use super::{
     candidates::{Candidate, ExaminedFile},
     choices::split_choices,
-    column::{ColumnSurvey, ColumnUse, FittingType},
+    column::{ColumnSurvey, FittingType},
+    column_use::ColumnUse,
     roles::Role,
     survey::{FileSurvey, RowGroups},
 };

@@ -8,7 +8,7 @@ use contests::{
 
 use super::{
     candidates::Candidate,
-    column::ColumnUse,
+    column_use::ColumnUse,
     roles::Role,
     survey::{FileSurvey, RowGroups},
 };

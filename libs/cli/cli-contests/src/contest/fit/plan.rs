@@ -9,7 +9,8 @@ use document::csv::normalize_name;
 
 use super::{
     candidates::{Candidate, ExaminedFile},
-    column::{ColumnSurvey, ColumnUse, FittingType},
+    column::{ColumnSurvey, FittingType},
+    column_use::ColumnUse,
     objections::{check_choices, check_values},
     roles::Role,
     survey::FileSurvey,

@@ -3,7 +3,8 @@
 use contests::definition::Order;
 
 use super::{
-    column::{ColumnSurvey, ColumnUse, FittingType},
+    column::{ColumnSurvey, FittingType},
+    column_use::ColumnUse,
     places::parse_place,
 };
 

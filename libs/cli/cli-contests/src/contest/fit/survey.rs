@@ -15,14 +15,12 @@ use contests::{
 use document::csv::normalize_name;
 use serde_json::{Value, json};
 
-use super::column::ColumnSurvey;
+use super::column::{ColumnSurvey, MAX_KEPT_ROWS};
 use crate::{
     cast::{Fields, empty_file, records::Records},
     options::FileFormat,
 };
 
-/// Number of rows whose cells are kept to compare rankings.
-pub const MAX_KEPT_ROWS: usize = 200_000;
 /// Labels of the row that adds up a spreadsheet.
 const TOTAL_WORDS: [&str; 10] = [
     "average",

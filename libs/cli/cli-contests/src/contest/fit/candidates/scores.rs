@@ -4,10 +4,7 @@ use contests::definition::{Measure, Order};
 
 use super::{Candidate, ExaminedFile, MAX_KEY_COLUMNS};
 use crate::contest::fit::{
-    column::{ColumnSurvey, ColumnUse},
-    request::Request,
-    roles::Role,
-    survey::RowGroups,
+    column::ColumnSurvey, column_use::ColumnUse, request::Request, roles::Role, survey::RowGroups,
 };
 
 /// Added to the doubt about a ranking for each sign against it. It outweighs the three measures of one column.

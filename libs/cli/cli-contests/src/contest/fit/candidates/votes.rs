@@ -4,9 +4,7 @@ use cli_base::failure::Failure;
 
 use super::{Candidate, ExaminedFile, MAX_OFFERED_KEYS, Proposal};
 use crate::contest::fit::{
-    column::{ColumnUse, FittingType},
-    request::Request,
-    roles::Role,
+    column::FittingType, column_use::ColumnUse, request::Request, roles::Role,
 };
 
 impl ExaminedFile<'_> {

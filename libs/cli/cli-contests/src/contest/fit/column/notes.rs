@@ -3,8 +3,8 @@
 use contests::{decimal, duration};
 use document::amounts::{format_count, format_phrase};
 
-use super::{ColumnSurvey, ColumnUse, FittingType};
-use crate::cast::notation::DECIMAL_MARK_ADVICE;
+use super::{ColumnSurvey, FittingType};
+use crate::{cast::notation::DECIMAL_MARK_ADVICE, contest::fit::column_use::ColumnUse};
 
 impl ColumnSurvey {
     /// Returns the notes on how the column is read.

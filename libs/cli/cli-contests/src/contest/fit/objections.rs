@@ -4,10 +4,11 @@ use cli_base::{CommandResult, failure::Failure, shell::quote_text, ui::escape_co
 use contests::definition::{Measure, Order};
 
 use super::{
-    candidates::{Candidate, ExaminedFile},
+    candidates::ExaminedFile,
     choices::split_choices,
     column::{ColumnSurvey, FittingType},
     column_use::ColumnUse,
+    ranking::Candidate,
     roles::Role,
     survey::{FileSurvey, RowGroups},
 };

@@ -1,41 +1,17 @@
 //! Compares a ranking with the file's own columns of places.
 
 use cli_base::{failure::Failure, shell::quote_text, ui::escape_controls};
-use contests::{
-    decimal,
-    definition::{Measure, Order},
-};
+use contests::definition::{Measure, Order};
 
 use super::{
-    candidates::Candidate,
     column_use::ColumnUse,
-    roles::Role,
+    ranking::Candidate,
+    roles::{Role, parse_place},
     survey::{FileSurvey, RowGroups},
 };
 
-/// Longest ending of an ordinal number, such as `st`.
-const MAX_ENDING_LENGTH: usize = 2;
 /// Factor by which the opposite order must have fewer conflicts with the places to be the right one.
 const CONFLICT_FACTOR: usize = 4;
-
-/// Reads a place such as `2`, `2.`, `2nd`, `=2`, `T2` or `2 / 35`. Timing programs write 0 for no place.
-pub fn parse_place(cell: &str) -> Option<u64> {
-    if let Some(number) = decimal::parse_typed(cell, 0) {
-        return u64::try_from(number).ok().filter(|place| *place > 0);
-    }
-
-    let cell = cell.trim_start_matches(['=', 'T', '#']);
-    let ending = cell.trim_start_matches(|character: char| character.is_ascii_digit());
-    let place = cell[..cell.len() - ending.len()].parse().ok()?;
-
-    let ending = ending.trim_start();
-    let is_ordinal = ending.chars().count() <= MAX_ENDING_LENGTH
-        && ending
-            .chars()
-            .all(|character| character.is_alphabetic() || ".=°".contains(character));
-    let is_place = is_ordinal || ending.starts_with('/');
-    (is_place && place > 0).then_some(place)
-}
 
 /// A column of places.
 struct PlaceColumn {

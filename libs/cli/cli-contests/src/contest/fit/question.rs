@@ -9,10 +9,7 @@ use cli_base::{
 };
 
 use super::{
-    candidates::{Candidate, ExaminedFile},
-    create_table,
-    plan::ContestPlan,
-    trial::Trial,
+    candidates::ExaminedFile, create_table, plan::ContestPlan, ranking::Candidate, trial::Trial,
 };
 
 /// Number of rows that are shown of each ranking.

@@ -3,7 +3,7 @@
 use cli_base::{failure::Failure, ui::escape_controls};
 use contests::definition::{COMMON_FIELDS, Measure, Order, find_label, shorten_title};
 
-use super::{column::ColumnSurvey, plan::name_fields, survey::FileSurvey};
+use super::{column::ColumnSurvey, field_names::name_fields, survey::FileSurvey};
 use crate::options::{InitOptions, KindName};
 
 /// What the user has said about the ranking. Numbers are positions of columns.

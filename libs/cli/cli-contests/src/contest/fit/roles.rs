@@ -1,11 +1,10 @@
 //! Tells from its heading and its values what a column is for. The words are in the languages of the voting pages.
 
-use contests::definition::Order;
+use contests::{decimal, definition::Order};
 
 use super::{
     column::{ColumnSurvey, FittingType},
     column_use::ColumnUse,
-    places::parse_place,
 };
 
 /// Names of those who are ranked. They only decide which ranking is shown first, and what its rows are called.
@@ -50,6 +49,8 @@ const MAX_RATING: f64 = 10.0;
 const MAX_LABEL_WORDS: usize = 5;
 /// Most times or texts with digits that people vote for, such as the dates of a meeting.
 const MAX_NUMERIC_CHOICES: usize = 12;
+/// Longest ending of an ordinal number, such as `st`.
+const MAX_ENDING_LENGTH: usize = 2;
 
 /// Purpose of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -214,4 +215,23 @@ impl ColumnSurvey {
         }
         (is_named || self.has_score_word()).then_some(Order::Descending)
     }
+}
+
+/// Reads a place such as `2`, `2.`, `2nd`, `=2`, `T2` or `2 / 35`. Timing programs write 0 for no place.
+pub fn parse_place(cell: &str) -> Option<u64> {
+    if let Some(number) = decimal::parse_typed(cell, 0) {
+        return u64::try_from(number).ok().filter(|place| *place > 0);
+    }
+
+    let cell = cell.trim_start_matches(['=', 'T', '#']);
+    let ending = cell.trim_start_matches(|character: char| character.is_ascii_digit());
+    let place = cell[..cell.len() - ending.len()].parse().ok()?;
+
+    let ending = ending.trim_start();
+    let is_ordinal = ending.chars().count() <= MAX_ENDING_LENGTH
+        && ending
+            .chars()
+            .all(|character| character.is_alphabetic() || ".=°".contains(character));
+    let is_place = is_ordinal || ending.starts_with('/');
+    (is_place && place > 0).then_some(place)
 }

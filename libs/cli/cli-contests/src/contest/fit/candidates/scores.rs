@@ -2,9 +2,10 @@
 
 use contests::definition::{Measure, Order};
 
-use super::{Candidate, ExaminedFile, MAX_KEY_COLUMNS};
+use super::{ExaminedFile, MAX_KEY_COLUMNS};
 use crate::contest::fit::{
-    column::ColumnSurvey, column_use::ColumnUse, request::Request, roles::Role, survey::RowGroups,
+    column::ColumnSurvey, column_use::ColumnUse, ranking::Candidate, request::Request, roles::Role,
+    survey::RowGroups,
 };
 
 /// Added to the doubt about a ranking for each sign against it. It outweighs the three measures of one column.

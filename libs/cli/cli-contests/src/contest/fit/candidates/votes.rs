@@ -2,9 +2,9 @@
 
 use cli_base::failure::Failure;
 
-use super::{Candidate, ExaminedFile, MAX_OFFERED_KEYS, Proposal};
+use super::{ExaminedFile, MAX_OFFERED_KEYS, Proposal};
 use crate::contest::fit::{
-    column::FittingType, column_use::ColumnUse, request::Request, roles::Role,
+    column::FittingType, column_use::ColumnUse, ranking::Candidate, request::Request, roles::Role,
 };
 
 impl ExaminedFile<'_> {

@@ -7,6 +7,7 @@ mod generators;
 mod kustomize;
 mod object_rules;
 mod plain_files;
+mod reading;
 mod source;
 mod templates;
 #[cfg(test)]
@@ -19,13 +20,14 @@ use serde_json::Value;
 
 pub use self::{
     allowed::is_allowed,
-    application::{Application, ReadingRules, Skip, name_task, read_application},
+    application::{Application, name_task, read_application},
     fields::Pruning,
     generators::{GitFiles, expand_set},
     kustomize::edit_kustomization,
     object_rules::ObjectRules,
     plain_files::FileFilter,
     plain_files::read_plain_files,
+    reading::{ReadingRules, Skip},
     source::{GitRevision, Origin, Source},
     templates::TemplateCache,
 };

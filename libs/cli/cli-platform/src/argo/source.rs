@@ -4,8 +4,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{
-    application::{ReadingRules, Skip, read_text},
     is_allowed,
+    reading::{ReadingRules, Skip, read_text},
 };
 use crate::{
     follow::address::Address, options::parse_inner_path, rendering::repository::ChartReference,

@@ -13,7 +13,7 @@ use task_model::{
 
 use super::{
     check::{HeadCheck, HeadState},
-    head::NewestCommit,
+    newest_commit::NewestCommit,
     snapshot::Head,
     subject::Subject,
 };

@@ -36,6 +36,13 @@ pub(super) enum HeadState {
     Contended,
 }
 
+/// An Application of an earlier wave that is not healthy.
+#[derive(Debug, Clone)]
+pub(super) struct EarlierWave {
+    pub name: TaskName,
+    pub is_stuck: bool,
+}
+
 /// Result of a check.
 #[derive(Clone)]
 pub(super) struct HeadCheck {
@@ -98,7 +105,7 @@ impl HeadCheck {
         )
     }
 
-    pub(super) fn of_earlier_wave(earlier: &super::waves::EarlierWave, change: Provenance) -> Self {
+    pub(super) fn of_earlier_wave(earlier: &EarlierWave, change: Provenance) -> Self {
         let (patience, fate) = if earlier.is_stuck {
             (Duration::ZERO, "does not run")
         } else {

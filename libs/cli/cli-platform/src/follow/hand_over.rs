@@ -13,46 +13,11 @@ use super::{
     check::{HeadCheck, HeadState},
     decision::{find_fate, find_last_followed},
     fingerprint::Fingerprint,
+    object_names::{ObjectName, list_objects},
     repair::repeat_revision,
     siblings::Siblings,
     subject::Subject,
 };
-
-/// An object as a manifest names it.
-pub(super) struct ObjectName {
-    kind: String,
-    name: String,
-    /// `None` if only the server knows it.
-    pub namespace: Option<String>,
-}
-
-impl ObjectName {
-    pub(super) fn matches(&self, object: &ObjectRef) -> bool {
-        self.kind == object.kind
-            && self.name == object.name
-            && self
-                .namespace
-                .as_ref()
-                .is_none_or(|own| *own == object.namespace || object.namespace.is_empty())
-    }
-}
-
-pub(super) fn list_objects(upload: &Upload) -> Vec<ObjectName> {
-    let files = upload.files.iter();
-    let objects = files.flat_map(|file| manifests::parse_objects(file).objects);
-    let names = objects.filter_map(|object| {
-        let metadata = &object["metadata"];
-        let namespace = metadata["namespace"].as_str().filter(|own| !own.is_empty());
-        Some(ObjectName {
-            kind: object["kind"].as_str()?.to_owned(),
-            name: metadata["name"].as_str()?.to_owned(),
-            namespace: namespace
-                .or(upload.options.namespace.as_deref())
-                .map(str::to_owned),
-        })
-    });
-    names.collect()
-}
 
 /// Returns true if a task gets an object that another one may have, and no other task may wait for it in turn.
 pub(super) fn may_wait_for_objects(task: &TaskStatus, upload: &Upload) -> bool {

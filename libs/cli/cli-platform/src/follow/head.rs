@@ -1,6 +1,6 @@
 //! Renders the files of a task in the newest commit of a branch, and sends them if they are new.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use cli_base::failure::{Exit, Failure};
 use client::{Accepted, Client, Upload};
@@ -11,19 +11,18 @@ use tokio::{
 };
 
 use super::{
-    approval::describe_pending, remotes::Versions, render::Rendering, sources::SourceFiles,
-    waves::EarlierWave,
-};
-use super::{
+    approval::describe_pending,
     check::{HeadCheck, HeadState},
     conflicts::{find_obstacle, may_retry},
     decision::{Candidate, Decision, find_last_followed, find_running, judge_commit},
     fingerprint::Fingerprint,
-    hand_over::{find_taker, list_objects, may_wait_for_objects},
+    hand_over::{find_taker, may_wait_for_objects},
     inputs::Inputs,
-    render::render_upload,
-    siblings::Siblings,
+    newest_commit::NewestCommit,
+    object_names::list_objects,
+    render::{Rendering, render_upload},
     snapshot::Head,
+    sources::SourceFiles,
     subject::{Subject, hash_files},
 };
 use crate::sources::Sources;
@@ -35,20 +34,6 @@ const MAX_PAUSE: Duration = Duration::from_mins(10);
 
 /// Limits the tasks that are rendered at the same time, because each runs programs.
 static RENDERINGS: Semaphore = Semaphore::const_new(8);
-
-/// Newest commit of a task's branch, with what the round knows about the repository.
-pub(super) struct NewestCommit {
-    pub versions: Versions,
-    /// True if somebody has approved these versions.
-    pub is_approved: bool,
-    /// Application that has to become healthy before new files are sent.
-    pub earlier_wave: Option<EarlierWave>,
-    /// False if the command has no repository, so that the commit means nothing to people.
-    pub has_repository: bool,
-    /// Commit with the file of the Application.
-    pub definitions: Option<Arc<Head>>,
-    pub siblings: Arc<Siblings>,
-}
 
 /// The files of a task, as far as they are known without rendering them.
 struct KnownFiles {

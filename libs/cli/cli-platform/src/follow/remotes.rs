@@ -8,7 +8,12 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::{
-    address::Address, branches::Branches, repository::Repository, snapshot::Head, subject::Subject,
+    address::Address,
+    branches::Branches,
+    repository::Repository,
+    snapshot::Head,
+    source_versions::{SourceVersion, Versions},
+    subject::Subject,
     trust::Trust,
 };
 use crate::{
@@ -44,25 +49,6 @@ pub(super) struct Downloads {
     clones: BTreeMap<String, Arc<Repository>>,
     /// Only those with an exact version.
     charts: BTreeMap<ChartReference, Arc<PulledChart>>,
-}
-
-/// The versions of a task's sources in one round.
-#[derive(Clone)]
-pub(super) struct Versions {
-    /// Newest commit of the first source in Git, or else of the followed repository.
-    pub head: Arc<Head>,
-    /// One for each source.
-    pub sources: Vec<SourceVersion>,
-    /// The further repositories that their files may name.
-    pub trust: Trust,
-}
-
-#[derive(Clone)]
-pub(super) enum SourceVersion {
-    /// The source is in [`Versions::head`].
-    Main,
-    Git(Arc<Head>),
-    Chart(Arc<PulledChart>),
 }
 
 impl Remotes {
@@ -188,27 +174,6 @@ impl Remotes {
             })
             .await?;
         Ok(Arc::new(reference.pull_from(Some(&index)).await?))
-    }
-}
-
-impl Versions {
-    /// Returns the commits and digests of the sources besides the head.
-    pub(super) fn list_pins(&self) -> Vec<&str> {
-        let pins = self.sources.iter().filter_map(|source| match source {
-            SourceVersion::Main => None,
-            SourceVersion::Git(head) => Some(head.commit()),
-            SourceVersion::Chart(chart) => Some(chart.digest.as_str()),
-        });
-        pins.collect()
-    }
-
-    /// Returns the charts, for the history.
-    pub(super) fn describe_charts(&self) -> String {
-        let charts = self.sources.iter().filter_map(|source| match source {
-            SourceVersion::Chart(chart) => Some(chart.description.as_str()),
-            SourceVersion::Main | SourceVersion::Git(_) => None,
-        });
-        task_model::provenance::shorten_text(&charts.collect::<Vec<_>>().join("; "))
     }
 }
 

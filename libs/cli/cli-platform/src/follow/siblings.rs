@@ -18,12 +18,13 @@ use super::{
     address::Address,
     decision::{find_fate, find_last_followed},
     fingerprint::Fingerprint,
-    hand_over::{ObjectName, list_objects},
+    object_names::{ObjectName, list_objects},
+    remotes::Remotes,
     render::render_upload,
     snapshot::Head,
+    sources::SourceFiles,
     subject::Subject,
 };
-use super::{remotes::Remotes, sources::SourceFiles};
 
 /// Maximum number of tasks that are read or rendered at the same time.
 const CONCURRENT_READS: usize = 4;

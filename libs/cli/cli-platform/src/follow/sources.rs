@@ -11,8 +11,8 @@ use cli_base::failure::Failure;
 use super::{
     checkout::Checkout,
     inputs::{InputKind, Inputs, provide_inputs, provide_values},
-    remotes::{SourceVersion, Versions},
     snapshot::Head,
+    source_versions::{SourceVersion, Versions},
     subject::Subject,
 };
 use crate::{

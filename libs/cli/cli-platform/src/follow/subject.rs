@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use task_model::{TaskName, api::FollowReport, provenance::shorten_text};
 
-use super::{address::Address, fingerprint::Fingerprint, remotes::Versions};
+use super::{address::Address, fingerprint::Fingerprint, source_versions::Versions};
 use crate::{
     argo::{Application, GitRevision, ObjectRules, Origin, Pruning, Source},
     options::{ChartOptions, FollowOptions},

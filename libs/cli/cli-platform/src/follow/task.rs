@@ -13,17 +13,19 @@ use task_model::{
 
 use super::{
     address::Address,
-    check::{HeadCheck, HeadState},
+    approval::find_approved_head,
+    check::{EarlierWave, HeadCheck, HeadState},
     decision::{find_last_followed, find_resumable},
     fingerprint::Fingerprint,
     hand_over::prune_leftovers,
-    head::{HeadFollower, NewestCommit},
+    head::HeadFollower,
+    newest_commit::NewestCommit,
+    remotes::Remotes,
     repair::{repair_task, resume_revision},
     siblings::Siblings,
     snapshot::Head,
     subject::Subject,
 };
-use super::{approval::find_approved_head, remotes::Remotes, waves::EarlierWave};
 
 /// What a check begins with.
 pub(super) struct Round {

@@ -7,7 +7,7 @@ use client::Client;
 use task_model::{State, TaskName, api::Accepted};
 use tokio::{sync::watch, time::timeout};
 
-use super::check::{HeadCheck, HeadState};
+use super::check::{EarlierWave, HeadCheck, HeadState};
 
 /// Longest wait for another check. Two checks can wait for each other if a commit swaps their waves.
 const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
@@ -83,13 +83,6 @@ impl Progress {
 
 /// The progress of all Applications.
 pub(super) type ProgressBoard = BTreeMap<TaskName, watch::Sender<Progress>>;
-
-/// An Application of an earlier wave that is not healthy.
-#[derive(Debug, Clone)]
-pub(super) struct EarlierWave {
-    pub name: TaskName,
-    pub is_stuck: bool,
-}
 
 /// Waits for the checks of the `earlier` Applications, and returns one that later waves have to wait for.
 pub(super) async fn find_unfinished(

@@ -3,7 +3,6 @@
 //! A task's history is the only state. Each check reads the task before the repository, and sends its revision only if
 //! the task has not changed since. So no copy applies a commit twice, or an older commit after a newer one.
 
-pub(crate) mod address;
 mod applications;
 mod approval;
 mod branches;

@@ -20,6 +20,7 @@ pub mod promote;
 mod prune_guard;
 pub mod release;
 mod rendering;
+mod repository_address;
 pub mod revert;
 mod revision_diff;
 pub mod rotate;

@@ -8,7 +8,6 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use super::{
-    address::Address,
     branches::Branches,
     repository::Repository,
     snapshot::Head,
@@ -20,6 +19,7 @@ use crate::{
     argo::{GitRevision, Origin},
     options::FollowOptions,
     rendering::repository::{ChartIndex, ChartReference, PulledChart},
+    repository_address::Address,
 };
 
 /// Limits the tasks whose sources are downloaded at the same time, because each runs programs.

@@ -12,8 +12,10 @@ use task_model::provenance::is_commit_id;
 use tempfile::TempDir;
 use tokio::{process::Command, sync::Mutex};
 
-use super::address::Address;
-use crate::program::{create_private_folder, prepare_program, run_program, run_with_input};
+use crate::{
+    program::{create_private_folder, prepare_program, run_program, run_with_input},
+    repository_address::Address,
+};
 
 /// Name of the repository in the clone. Its address is never written to disk, because it may have a login.
 const REMOTE: &str = "followed";

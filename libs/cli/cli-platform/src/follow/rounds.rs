@@ -16,7 +16,6 @@ use task_model::{
 use tokio::sync::watch;
 
 use super::{
-    address::Address,
     applications::{ApplicationReader, Applications},
     branches::Branches,
     check::{HeadCheck, HeadState},
@@ -33,6 +32,7 @@ use super::{
 use crate::{
     argo::{ReadingRules, Skip},
     options::FollowOptions,
+    repository_address::Address,
 };
 
 /// Maximum number of tasks that are read at the same time.

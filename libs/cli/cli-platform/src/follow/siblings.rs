@@ -15,7 +15,6 @@ use task_model::{
 use tokio::sync::OnceCell;
 
 use super::{
-    address::Address,
     decision::{find_fate, find_last_followed},
     fingerprint::Fingerprint,
     object_names::{ObjectName, list_objects},
@@ -25,6 +24,7 @@ use super::{
     sources::SourceFiles,
     subject::Subject,
 };
+use crate::repository_address::Address;
 
 /// Maximum number of tasks that are read or rendered at the same time.
 const CONCURRENT_READS: usize = 4;

@@ -19,11 +19,11 @@ use task_model::{Provenance, provenance::shorten_text};
 use tempfile::TempDir;
 use tokio::sync::OnceCell;
 
-use super::{
-    address::Address,
-    repository::{Reference, Repository},
+use super::repository::{Reference, Repository};
+use crate::{
+    program::{create_private_folder, describe_file_error},
+    repository_address::Address,
 };
-use crate::program::{create_private_folder, describe_file_error};
 
 /// Pointers of Git LFS are smaller.
 const MAX_POINTER_BYTES: u64 = 1_024;

@@ -8,10 +8,11 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use task_model::{TaskName, api::FollowReport, provenance::shorten_text};
 
-use super::{address::Address, fingerprint::Fingerprint, source_versions::Versions};
+use super::{fingerprint::Fingerprint, source_versions::Versions};
 use crate::{
     argo::{Application, GitRevision, ObjectRules, Origin, Pruning, Source},
     options::{ChartOptions, FollowOptions},
+    repository_address::Address,
 };
 
 /// A task with its sources. The options of the command define it, or an Application does.

@@ -12,7 +12,6 @@ use task_model::{
 };
 
 use super::{
-    address::Address,
     approval::find_approved_head,
     check::{EarlierWave, HeadCheck, HeadState},
     decision::{find_last_followed, find_resumable},
@@ -26,6 +25,7 @@ use super::{
     snapshot::Head,
     subject::Subject,
 };
+use crate::repository_address::Address;
 
 /// What a check begins with.
 pub(super) struct Round {

@@ -9,12 +9,12 @@ use task_model::{
 };
 
 use super::{
-    address::Address,
     conflicts::may_retry,
     decision::{Candidate, Decision, find_resumable, judge_commit},
     fingerprint::Fingerprint,
     repair::find_due_repair,
 };
+use crate::repository_address::Address;
 
 /// Facts of a task, to which tests add whole revisions.
 #[derive(Default)]

@@ -4,11 +4,11 @@ use std::path::Path;
 
 use cli_base::{CommandResult, failure::Failure};
 
-use super::address::Address;
 use crate::{
     argo::is_allowed,
     options::FollowOptions,
     rendering::{dependencies, schemas},
+    repository_address::Address,
 };
 
 /// The other repositories that the follower reads, with its logins.

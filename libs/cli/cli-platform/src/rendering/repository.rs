@@ -15,10 +15,10 @@ use super::{
     read_main_file,
 };
 use crate::{
-    follow::address::Address,
     program::{
         create_private_folder, describe_file_error, run_program, run_to_end, write_temporary_file,
     },
+    repository_address::Address,
 };
 
 /// A chart in a repository.

@@ -64,7 +64,7 @@ impl Address {
     }
 
     /// Returns the address of a submodule, which may be relative to this one.
-    pub(super) fn resolve(&self, mut other: &str) -> Self {
+    pub fn resolve(&self, mut other: &str) -> Self {
         if !other.starts_with("./") && !other.starts_with("../") {
             return Self(other.to_owned());
         }
@@ -89,7 +89,7 @@ impl Address {
     }
 
     /// Returns true for a folder that is neither a clone nor a bare repository.
-    pub(super) fn is_plain_folder(&self) -> bool {
+    pub fn is_plain_folder(&self) -> bool {
         let folder = Path::new(&self.0);
         folder.is_dir()
             && [".git", "HEAD"]

@@ -9,6 +9,7 @@ mod commit;
 pub mod dead_letter;
 pub mod diff;
 pub mod doctor;
+mod documents;
 pub mod follow;
 pub mod get;
 pub mod history;

@@ -24,6 +24,10 @@ const NOISE: [&str; 2] = [
 ];
 /// Variables that no such program needs: Marea's token, and those by which a Git hook selects its own repository.
 const HIDDEN_VARIABLES: [&str; 4] = ["MAREA_TOKEN", "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE"];
+/// Beginning of the variables with which Helm would reach another cluster.
+const CLUSTER_VARIABLES: &str = "HELM_KUBE";
+/// Variables that would replace the namespace, or make Helm print the values of Secrets.
+const HELM_VARIABLES: [&str; 3] = ["HELM_NAMESPACE", "HELM_DEBUG", "HELM_DRIVER"];
 
 /// Prepares a call that asks no questions, and ends when its future is dropped.
 pub fn prepare_program(name: &str) -> Command {
@@ -36,6 +40,20 @@ pub fn prepare_program(name: &str) -> Command {
         .env("GIT_OPTIONAL_LOCKS", "0")
         .stdin(Stdio::null())
         .kill_on_drop(true);
+    command
+}
+
+/// Prepares `helm`, or a program that calls it, so that it cannot reach the user's cluster.
+pub fn prepare_without_cluster(program: &str) -> Command {
+    let mut command = prepare_program(program);
+    for (variable, _) in std::env::vars_os() {
+        let name = variable.to_string_lossy();
+        if name.starts_with(CLUSTER_VARIABLES) || HELM_VARIABLES.contains(&&*name) {
+            command.env_remove(&variable);
+        }
+    }
+
+    command.env("KUBECONFIG", "/dev/null");
     command
 }
 

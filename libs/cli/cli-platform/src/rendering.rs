@@ -27,7 +27,7 @@ use cli_base::{connect::RETRY_TIME, failure::Failure};
 use cli_runs::find::find_task_by_name;
 use client::{Client, RevisionOptions, Upload};
 use serde_json::Value;
-use task_model::{Problem, Revision, SourceFile, State, Tenant, limits::MAX_FILES};
+use task_model::{Problem, Revision, State, Tenant, limits::MAX_FILES};
 
 use self::definitions::DefinitionRule;
 use self::{
@@ -36,7 +36,7 @@ use self::{
     source::{FinalOutput, Program, Source},
     values::ChartValues,
 };
-pub use self::{definitions::list_resources, helm::prepare_without_cluster, overlay::FileAccess};
+pub use self::{definitions::list_resources, overlay::FileAccess};
 use crate::{
     argo,
     options::{ChartOptions, RegenerateTarget},
@@ -468,61 +468,4 @@ fn is_blank(text: &str) -> bool {
     text.lines()
         .map(str::trim)
         .all(|line| line.is_empty() || line == "---" || line.starts_with('#'))
-}
-
-fn parse_text(text: &str) -> manifests::ParsedObjects {
-    manifests::parse_objects(&SourceFile {
-        name: "rendered.yaml".to_owned(),
-        content: text.to_owned(),
-    })
-}
-
-/// Returns the valid documents of a text.
-pub fn parse_documents(text: &str) -> Vec<Value> {
-    parse_text(text).objects
-}
-
-/// Returns objects as the documents of a file.
-pub fn write_documents(objects: &[Value]) -> String {
-    objects
-        .iter()
-        .flat_map(|object| ["---\n".to_owned(), manifests::to_yaml(object)])
-        .collect()
-}
-
-/// Returns the first document of a file, such as `Chart.yaml`; null if it cannot be read.
-fn read_main_file(path: &Path) -> Value {
-    crate::sources::read_documents(path)
-        .ok()
-        .and_then(|documents| documents.into_iter().next())
-        .unwrap_or_default()
-}
-
-/// Returns the values of a map's fields with this key. Helm and kustomize ignore the case of keys.
-fn find_fields<'a>(map: &'a Value, key: &str) -> Vec<&'a Value> {
-    let fields = map.as_object().into_iter().flatten();
-    fields
-        .filter(|(own, _)| own.to_uppercase().to_lowercase() == key.to_lowercase())
-        .map(|(_, value)| value)
-        .collect()
-}
-
-/// Like [`find_fields`], but returns the items of lists.
-fn find_items<'a>(map: &'a Value, key: &str) -> Vec<&'a Value> {
-    let lists = find_fields(map, key).into_iter();
-    lists
-        .flat_map(|value| {
-            value
-                .as_array()
-                .map_or(std::slice::from_ref(value), Vec::as_slice)
-        })
-        .collect()
-}
-
-/// Like [`find_items`], but returns only texts.
-fn find_texts<'a>(map: &'a Value, key: &str) -> Vec<&'a str> {
-    find_items(map, key)
-        .into_iter()
-        .filter_map(Value::as_str)
-        .collect()
 }

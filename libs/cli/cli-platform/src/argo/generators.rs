@@ -11,7 +11,7 @@ use globset::{GlobBuilder, GlobMatcher};
 use serde_json::{Value, json};
 
 use super::{GitRevision, ReadingRules, Skip, TemplateCache, list_fields, merge_patch};
-use crate::rendering::parse_documents;
+use crate::documents::parse_documents;
 
 /// Maximum number of results of one generator.
 const MAX_RESULTS: usize = 1_000;

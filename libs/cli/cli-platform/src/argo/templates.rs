@@ -6,8 +6,11 @@ use cli_base::failure::Failure;
 use serde_json::{Value, json};
 
 use crate::{
-    program::{create_private_folder, describe_file_error, run_program, write_temporary_file},
-    rendering::{parse_documents, prepare_without_cluster},
+    documents::parse_documents,
+    program::{
+        create_private_folder, describe_file_error, prepare_without_cluster, run_program,
+        write_temporary_file,
+    },
 };
 
 /// What Go prints for a key that is missing.

@@ -14,8 +14,9 @@ use super::{
 };
 use crate::{
     argo::{FileFilter, read_plain_files},
+    documents::parse_documents,
     options::FollowOptions,
-    rendering::{chart, find_rendered_folder, kustomization, parse_documents},
+    rendering::{chart, find_rendered_folder, kustomization},
     sources::read_documents,
 };
 

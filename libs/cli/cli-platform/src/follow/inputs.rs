@@ -11,12 +11,13 @@ use serde_json::Value;
 use super::{checkout::Checkout, subject::Subject};
 use crate::{
     argo::{self, remove_parents},
+    documents::parse_documents,
     options::ChartOptions,
     program::describe_file_error,
     rendering::{
         FileAccess, chart, dependencies, find_rendered_folder,
         kustomization::{self, References},
-        parse_documents, schemas,
+        schemas,
         usage::ChartUsage,
     },
     sources::{EXTENSIONS, has_known_name, read_documents},

@@ -11,9 +11,8 @@ use super::{
 };
 use crate::{
     argo::read_plain_files,
-    rendering::{
-        CheckoutContext, ManifestInput, dependencies::build_dependencies, write_documents,
-    },
+    documents::write_documents,
+    rendering::{CheckoutContext, ManifestInput, dependencies::build_dependencies},
     sources::Sources,
 };
 

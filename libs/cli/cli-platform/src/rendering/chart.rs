@@ -13,11 +13,13 @@ use super::{
         DefinitionRule, is_definition_file, list_missing_resources, list_resources,
         select_definitions,
     },
-    helm::{Release, list_cluster_options, prepare_without_cluster},
-    parse_documents, read_main_file,
+    helm::{Release, list_cluster_options},
     values::ChartValues,
 };
-use crate::program::{create_private_folder, run_program};
+use crate::{
+    documents::{parse_documents, read_main_file},
+    program::{create_private_folder, prepare_without_cluster, run_program},
+};
 
 /// File that makes a folder a chart.
 pub const FILE_NAME: &str = "Chart.yaml";

@@ -10,7 +10,8 @@ use task_model::{
     api::{ApiResource, Capabilities},
 };
 
-use super::{RenderedFile, parse_documents};
+use super::RenderedFile;
+use crate::documents::{parse_documents, parse_text, write_documents};
 
 /// Number of definitions that a message names.
 const MAX_NAMED_DEFINITIONS: usize = 5;
@@ -144,7 +145,7 @@ fn remove_definitions(
             .partition(|object| object["kind"] == DEFINITION && matches(read_name(object)));
         if !removed.is_empty() {
             names.extend(removed.iter().map(|object| read_name(object).to_owned()));
-            file.content = super::write_documents(&others);
+            file.content = write_documents(&others);
         }
     }
 
@@ -159,7 +160,7 @@ fn require_definitions(
 ) -> Result<(), Failure> {
     let mut missing = vec![];
     for file in files {
-        let parsed = super::parse_text(&file.content);
+        let parsed = parse_text(&file.content);
         let names = parsed.objects.iter().map(read_name);
         missing.extend(
             names

@@ -8,12 +8,13 @@ use std::{
 use cli_base::{CommandResult, failure::Failure};
 use serde_json::{Value, json};
 
-use super::{
-    chart, find_items, find_texts, helm::prepare_without_cluster, read_main_file,
-    repository::ChartIndex,
-};
+use super::{chart, repository::ChartIndex};
 use crate::{
-    program::{create_private_folder, describe_file_error, run_program, write_temporary_file},
+    documents::{find_items, find_texts, read_main_file},
+    program::{
+        create_private_folder, describe_file_error, prepare_without_cluster, run_program,
+        write_temporary_file,
+    },
     sources::read_documents,
 };
 

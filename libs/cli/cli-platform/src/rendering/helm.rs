@@ -2,15 +2,10 @@
 
 use cli_base::failure::Failure;
 use task_model::Revision;
-use tokio::{process::Command, sync::OnceCell};
+use tokio::sync::OnceCell;
 
 use super::cluster::ClusterView;
-use crate::program::{prepare_program, run_program};
-
-/// Beginning of the variables with which Helm would reach another cluster.
-const CLUSTER_VARIABLES: &str = "HELM_KUBE";
-/// Variables that would replace the namespace, or make Helm print the values of Secrets.
-const OTHER_VARIABLES: [&str; 3] = ["HELM_NAMESPACE", "HELM_DEBUG", "HELM_DRIVER"];
+use crate::program::{prepare_without_cluster, run_program};
 
 /// Major and minor version of the user's Helm.
 static VERSION: OnceCell<(u32, u32)> = OnceCell::const_new();
@@ -25,20 +20,6 @@ pub(super) struct Release<'a> {
     pub definitions: &'a super::definitions::DefinitionRule,
     /// `None` without a server.
     pub cluster: Option<&'a ClusterView>,
-}
-
-/// Prepares `helm`, or a program that calls it.
-pub fn prepare_without_cluster(program: &str) -> Command {
-    let mut command = prepare_program(program);
-    for (variable, _) in std::env::vars_os() {
-        let name = variable.to_string_lossy();
-        if name.starts_with(CLUSTER_VARIABLES) || OTHER_VARIABLES.contains(&&*name) {
-            command.env_remove(&variable);
-        }
-    }
-
-    command.env("KUBECONFIG", "/dev/null");
-    command
 }
 
 /// Returns the options with which `helm template` asks the cluster of its kubeconfig.

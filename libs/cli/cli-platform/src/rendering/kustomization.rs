@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::{find_items, find_texts, read_main_file};
+use crate::documents::{find_items, find_texts, read_main_file};
 
 /// Names of the file that makes a folder an overlay.
 pub const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];

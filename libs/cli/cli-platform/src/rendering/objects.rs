@@ -13,7 +13,8 @@ use manifests::{
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde_json::Value;
 
-use super::{RenderedFile, parse_text};
+use super::RenderedFile;
+use crate::documents::parse_text;
 
 /// Shortest hash in hexadecimal digits that a chart uses as a checksum, which is one of 128 bits.
 const MIN_CHECKSUM_LENGTH: usize = 32;

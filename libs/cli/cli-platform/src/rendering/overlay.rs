@@ -8,12 +8,15 @@ use tempfile::TempDir;
 
 use super::{
     ProgramOutput, RenderedFile, add_document,
-    helm::{Release, list_cluster_options, prepare_without_cluster},
+    helm::{Release, list_cluster_options},
     kustomization::{FILE_NAMES, add_local_inputs, find_main_file},
-    parse_documents,
 };
-use crate::program::{
-    create_private_folder, describe_file_error, run_program, write_temporary_file,
+use crate::{
+    documents::parse_documents,
+    program::{
+        create_private_folder, describe_file_error, prepare_without_cluster, run_program,
+        write_temporary_file,
+    },
 };
 
 /// Annotation in which kustomize names the source of an object.

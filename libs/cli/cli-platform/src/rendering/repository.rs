@@ -10,13 +10,12 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
-use super::{
-    chart, chart_copy::decompress, dependencies::list_repositories, helm::prepare_without_cluster,
-    read_main_file,
-};
+use super::{chart, chart_copy::decompress, dependencies::list_repositories};
 use crate::{
+    documents::read_main_file,
     program::{
-        create_private_folder, describe_file_error, run_program, run_to_end, write_temporary_file,
+        create_private_folder, describe_file_error, prepare_without_cluster, run_program,
+        run_to_end, write_temporary_file,
     },
     repository_address::Address,
 };

@@ -9,6 +9,7 @@ use task_model::api::{LookupAnswer, LookupRequest};
 use tokio::{net::TcpListener, process::Command};
 
 use super::{kustomization::References, lookups::Lookups, *};
+use crate::documents::read_main_file;
 
 #[test]
 fn an_error_of_helm_has_neither_the_key_nor_a_value_that_it_has_read() {

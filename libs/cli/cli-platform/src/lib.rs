@@ -4,6 +4,8 @@ pub mod apply;
 mod approve_commit;
 mod argo;
 pub mod audit_log;
+mod chart_files;
+mod chart_repository;
 pub mod check;
 mod commit;
 pub mod dead_letter;

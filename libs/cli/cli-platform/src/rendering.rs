@@ -1,6 +1,6 @@
 //! Reads manifests, and renders those of charts and overlays with the user's own `helm` and `kubectl`.
 
-pub mod chart;
+mod chart;
 mod chart_copy;
 mod checksums;
 mod cluster;
@@ -12,7 +12,6 @@ pub mod kustomization;
 mod lookups;
 mod objects;
 mod overlay;
-pub mod repository;
 pub mod schemas;
 mod secret_copies;
 mod source;
@@ -38,7 +37,7 @@ use self::{
 };
 pub use self::{definitions::list_resources, overlay::FileAccess};
 use crate::{
-    argo,
+    argo, chart_files,
     options::{ChartOptions, RegenerateTarget},
     sources::{DefaultName, Sources},
 };
@@ -117,7 +116,7 @@ pub struct ManifestInput<'a> {
 pub fn find_rendered_folder(file: &Path) -> Option<&Path> {
     let is_main_file = kustomization::FILE_NAMES
         .iter()
-        .chain([&chart::FILE_NAME])
+        .chain([&chart_files::FILE_NAME])
         .any(|name| file.ends_with(name));
     if is_main_file { file.parent() } else { None }
 }
@@ -151,7 +150,7 @@ impl<'a> ManifestInput<'a> {
         match input
             .arguments
             .iter()
-            .filter(|path| chart::is_chart(path))
+            .filter(|path| chart_files::is_chart(path))
             .count()
         {
             // A missing path gets an error of its own.
@@ -356,7 +355,7 @@ impl<'a> ManifestInput<'a> {
     }
 
     fn is_chart(&self, path: &Path) -> bool {
-        chart::is_chart(path)
+        chart_files::is_chart(path)
             && !(self.checkout.is_overlay && kustomization::find_main_file(path).is_some())
     }
 

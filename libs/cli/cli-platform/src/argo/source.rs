@@ -8,7 +8,7 @@ use super::{
     reading::{ReadingRules, Skip, read_text},
 };
 use crate::{
-    options::parse_inner_path, rendering::repository::ChartReference, repository_address::Address,
+    chart_repository::ChartReference, options::parse_inner_path, repository_address::Address,
 };
 
 /// A place that a task's objects or values come from.

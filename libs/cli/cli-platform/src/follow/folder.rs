@@ -14,9 +14,10 @@ use super::{
 };
 use crate::{
     argo::{FileFilter, read_plain_files},
+    chart_files,
     documents::parse_documents,
     options::FollowOptions,
-    rendering::{chart, find_rendered_folder, kustomization},
+    rendering::{find_rendered_folder, kustomization},
     sources::read_documents,
 };
 
@@ -76,7 +77,7 @@ impl Folder {
         }
 
         let overlay_files = kustomization::FILE_NAMES.map(|name| folder.join(name));
-        let chart_file = folder.join(chart::FILE_NAME);
+        let chart_file = folder.join(chart_files::FILE_NAME);
         checkout.include(&overlay_files).await?;
         checkout.watch(&chart_file);
         let is_overlay = overlay_files.iter().any(|file| checkout.exists(file));

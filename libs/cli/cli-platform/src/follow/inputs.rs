@@ -11,11 +11,12 @@ use serde_json::Value;
 use super::{checkout::Checkout, subject::Subject};
 use crate::{
     argo::{self, remove_parents},
+    chart_files,
     documents::parse_documents,
     options::ChartOptions,
     program::describe_file_error,
     rendering::{
-        FileAccess, chart, dependencies, find_rendered_folder,
+        FileAccess, dependencies, find_rendered_folder,
         kustomization::{self, References},
         schemas,
         usage::ChartUsage,
@@ -94,7 +95,7 @@ pub(super) async fn provide_inputs(
     } else {
         finder.checkout.include(std::slice::from_ref(&path)).await?;
         let place = finder.checkout.locate(&path);
-        if chart::is_chart(&place) {
+        if chart_files::is_chart(&place) {
             finder.checkout.trust.require_for_chart(&place).await?;
         }
     }
@@ -206,7 +207,7 @@ impl<'a> InputFinder<'a> {
     ) -> CommandResult {
         let main_files = kustomization::FILE_NAMES
             .iter()
-            .chain([&chart::FILE_NAME])
+            .chain([&chart_files::FILE_NAME])
             .map(|name| folder.join(name));
         let name = subject
             .application
@@ -221,7 +222,7 @@ impl<'a> InputFinder<'a> {
         let has_overlay = kustomization::FILE_NAMES
             .iter()
             .any(|name| self.has_file(folder, name));
-        let has_chart = self.has_file(folder, chart::FILE_NAME);
+        let has_chart = self.has_file(folder, chart_files::FILE_NAME);
         if subject.has_application() {
             if settings.has_helm && !has_chart {
                 return Err(Failure::failed(format!(

@@ -17,8 +17,8 @@ use super::{
 };
 use crate::{
     argo::{GitRevision, Origin},
+    chart_repository::{ChartIndex, ChartReference, PulledChart},
     options::FollowOptions,
-    rendering::repository::{ChartIndex, ChartReference, PulledChart},
     repository_address::Address,
 };
 

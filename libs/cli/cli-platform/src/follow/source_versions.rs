@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{snapshot::Head, trust::Trust};
-use crate::rendering::repository::PulledChart;
+use crate::chart_repository::PulledChart;
 
 /// The versions of a task's sources in one round.
 #[derive(Clone)]

@@ -17,7 +17,8 @@ use super::{
 };
 use crate::{
     argo::{self, Origin, Source},
-    rendering::{FileAccess, repository::PulledChart},
+    chart_repository::PulledChart,
+    rendering::FileAccess,
 };
 
 /// Path that no commit has. Git takes an empty list of paths for all of them.

@@ -9,7 +9,7 @@ use task_model::{
     Revision, TaskName, Tenant, access::Policy, provenance::MAX_PROVENANCE_BYTES, text::join_lines,
 };
 
-use crate::rendering::repository::{ChartReference, PulledChart};
+use crate::chart_repository::{ChartReference, PulledChart};
 
 /// Options that Helm gets for a chart. The namespace also applies to other manifests.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     Pass, ProgramOutput, RenderedFile, add_document,
-    chart_copy::{ChartCopy, is_archive},
+    chart_copy::ChartCopy,
     definitions::{
         DefinitionRule, is_definition_file, list_missing_resources, list_resources,
         select_definitions,
@@ -17,12 +17,11 @@ use super::{
     values::ChartValues,
 };
 use crate::{
+    chart_files,
     documents::{parse_documents, read_main_file},
     program::{create_private_folder, prepare_without_cluster, run_program},
 };
 
-/// File that makes a folder a chart.
-pub const FILE_NAME: &str = "Chart.yaml";
 /// Beginning of each document in Helm's output. The path of the template follows.
 const SOURCE_MARK: &str = "\n---\n# Source: ";
 
@@ -37,10 +36,6 @@ struct HelmCall<'a> {
     /// Replaces the cluster of the release.
     kube_version: Option<&'a str>,
     may_look_up: bool,
-}
-
-pub fn is_chart(path: &Path) -> bool {
-    path.join(FILE_NAME).is_file() || (path.is_file() && is_archive(path))
 }
 
 /// Returns the objects of a chart by template.
@@ -221,7 +216,7 @@ fn find_plain_version(version: &Value) -> Option<&str> {
 
 /// Replaces the name of the chart in an error by its folder, and adds the file and the line to the summary.
 fn locate_failure(chart: &Path, values: &ChartValues, mut failure: Failure) -> Failure {
-    if let Some(name) = read_main_file(&chart.join(FILE_NAME))["name"].as_str() {
+    if let Some(name) = read_main_file(&chart.join(chart_files::FILE_NAME))["name"].as_str() {
         failure = failure.map_text(|text| {
             let mut text = text.to_owned();
             for (before, folder) in [" ", "(", "\""]

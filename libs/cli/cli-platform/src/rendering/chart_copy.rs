@@ -2,19 +2,18 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Read as _},
+    io,
     path::{Component, Path, PathBuf},
 };
 
-use flate2::read::GzDecoder;
 use task_model::Revision;
 use tempfile::TempDir;
 use walkdir::WalkDir;
 
+use crate::chart_files::{is_archive, open_archive};
+
 /// Beginnings of the values that replace random ones: of a text, and of a number.
 pub(super) const FIXED_VALUES: [&str; 2] = ["qqqq", "7777"];
-/// Helm's own limit for the content of an archive.
-const MAX_ARCHIVE_BYTES: u64 = 100 << 20;
 /// Helm renders the deepest template first, also among those of subcharts.
 const FIRST_TEMPLATE_DEPTH: usize = 40;
 
@@ -37,19 +36,6 @@ const RANDOM_TEXTS: [&str; 5] = [
 
 /// Copy of a chart in a private folder.
 pub(super) struct ChartCopy(TempDir);
-
-pub(super) fn is_archive(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "tgz")
-}
-
-/// Returns the content of an archive without its compression.
-pub(super) fn open_archive(path: &Path) -> io::Result<impl io::Read> {
-    File::open(path).map(decompress)
-}
-
-pub(super) fn decompress(archive: impl io::Read) -> impl io::Read {
-    GzDecoder::new(archive).take(MAX_ARCHIVE_BYTES)
-}
 
 impl ChartCopy {
     /// Copies a folder, or unpacks an archive, into an empty folder.

@@ -6,10 +6,10 @@ use std::{
 };
 
 use cli_base::{CommandResult, failure::Failure};
-use serde_json::{Value, json};
 
-use super::{chart, repository::ChartIndex};
 use crate::{
+    chart_files,
+    chart_repository::{ChartIndex, list_repositories},
     documents::{find_items, find_texts, read_main_file},
     program::{
         create_private_folder, describe_file_error, prepare_without_cluster, run_program,
@@ -20,7 +20,7 @@ use crate::{
 
 /// Files that list dependencies. Charts of Helm 2 have the last two.
 pub const FILE_NAMES: [&str; 4] = [
-    chart::FILE_NAME,
+    chart_files::FILE_NAME,
     "Chart.lock",
     "requirements.yaml",
     "requirements.lock",
@@ -48,7 +48,7 @@ impl Dependency {
     /// Returns true for an archive or a folder in `charts` that has this dependency.
     fn is_provided_by(&self, subchart: &Path) -> bool {
         if subchart.is_dir() {
-            return read_main_file(&subchart.join(chart::FILE_NAME))["name"] == *self.name;
+            return read_main_file(&subchart.join(chart_files::FILE_NAME))["name"] == *self.name;
         }
 
         let stem = subchart.file_stem().unwrap_or_default().to_string_lossy();
@@ -97,7 +97,7 @@ pub fn list_subcharts(folder: &Path) -> Vec<PathBuf> {
         .flatten();
     let mut subcharts: Vec<_> = entries
         .map(|entry| entry.path())
-        .filter(|path| chart::is_chart(path))
+        .filter(|path| chart_files::is_chart(path))
         .collect();
     subcharts.sort();
     subcharts
@@ -198,39 +198,4 @@ pub async fn build_dependencies(folder: &Path) -> CommandResult {
     archives
         .iter()
         .try_for_each(|(path, content)| write_temporary_file(path, content))
-}
-
-/// Returns a configuration with these repositories, and with the user's logins for them.
-pub(super) async fn list_repositories(addresses: &[&str]) -> Result<Value, Failure> {
-    let mut helm = prepare_without_cluster("helm");
-    let file = run_program(helm.args(["env", "HELM_REPOSITORY_CONFIG"]), "get a chart").await?;
-    let config = read_main_file(Path::new(file.trim()));
-    let known = find_items(&config, "repositories");
-
-    let mut entries = vec![];
-    for address in addresses
-        .iter()
-        .map(|address| address.trim_end_matches('/'))
-    {
-        let alias = address.strip_prefix('@').or(address.strip_prefix("alias:"));
-        let is_meant = |entry: &Value| {
-            entry["url"].as_str().map(|url| url.trim_end_matches('/')) == Some(address)
-                || (alias.is_some() && entry["name"].as_str() == alias)
-        };
-        if entries.iter().any(is_meant)
-            || address.starts_with("file://")
-            || address.starts_with("oci://")
-        {
-            continue;
-        }
-
-        match known.iter().find(|entry| is_meant(entry)) {
-            Some(entry) => entries.push((*entry).clone()),
-            None if address.contains("://") => {
-                entries.push(json!({"name": format!("marea-{}", entries.len()), "url": address}))
-            }
-            None => {}
-        }
-    }
-    Ok(json!({"apiVersion": "v1", "repositories": entries}))
 }

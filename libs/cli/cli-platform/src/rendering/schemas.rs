@@ -8,10 +8,8 @@ use std::{
 
 use serde_json::Value;
 
-use super::{
-    chart_copy::{decompress, is_archive, open_archive},
-    dependencies::list_subcharts,
-};
+use super::dependencies::list_subcharts;
+use crate::chart_files::{decompress, is_archive, open_archive};
 
 /// File with the schema of a chart's values.
 pub const FILE_NAME: &str = "values.schema.json";

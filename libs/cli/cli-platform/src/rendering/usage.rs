@@ -7,10 +7,7 @@ use manifests::StandIn;
 use sha2::{Digest as _, Sha256};
 use walkdir::WalkDir;
 
-use super::{
-    chart,
-    chart_copy::{is_archive, open_archive},
-};
+use crate::chart_files::{self, is_archive, open_archive};
 
 /// Beginnings of the names of all template functions whose results vary.
 const VARYING_FUNCTIONS: [&str; 12] = [
@@ -98,7 +95,8 @@ impl ChartUsage {
         self.add_text(&text);
         self.inputs.update(&bytes);
         self.is_unknown |= is_archive(&path);
-        self.reads_version |= path.ends_with(chart::FILE_NAME) && text.contains("kubeVersion");
+        self.reads_version |=
+            path.ends_with(chart_files::FILE_NAME) && text.contains("kubeVersion");
         if text.starts_with("version ") && StandIn::find(&bytes) == Some(StandIn::LfsPointer) {
             self.pointer = Some(path);
         }

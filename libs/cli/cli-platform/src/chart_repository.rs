@@ -7,12 +7,13 @@ use std::{
 
 use cli_base::failure::Failure;
 use serde::Serialize;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
-use super::{chart, chart_copy::decompress, dependencies::list_repositories};
 use crate::{
-    documents::read_main_file,
+    chart_files::{self, decompress},
+    documents::{find_items, read_main_file},
     program::{
         create_private_folder, describe_file_error, prepare_without_cluster, run_program,
         run_to_end, write_temporary_file,
@@ -160,13 +161,13 @@ impl ChartReference {
         unpack_files(&bytes, &path)
             .map_err(|error| Failure::failed(format!("cannot unpack the {self}: {error}")))?;
 
-        let version = match read_main_file(&path.join(chart::FILE_NAME))["version"].take() {
-            serde_json::Value::Null => {
+        let version = match read_main_file(&path.join(chart_files::FILE_NAME))["version"].take() {
+            Value::Null => {
                 return Err(Failure::failed(format!(
                     "the {self} has no Chart.yaml with a version"
                 )));
             }
-            serde_json::Value::String(version) => version,
+            Value::String(version) => version,
             number => number.to_string(),
         };
         let digest = hex::encode(Sha256::digest(&bytes));
@@ -256,6 +257,41 @@ impl ChartIndex {
         helm.arg("--repository-cache").arg(self.folder.path());
         &self.name
     }
+}
+
+/// Returns a configuration with these repositories, and with the user's logins for them.
+pub async fn list_repositories(addresses: &[&str]) -> Result<Value, Failure> {
+    let mut helm = prepare_without_cluster("helm");
+    let file = run_program(helm.args(["env", "HELM_REPOSITORY_CONFIG"]), "get a chart").await?;
+    let config = read_main_file(Path::new(file.trim()));
+    let known = find_items(&config, "repositories");
+
+    let mut entries = vec![];
+    for address in addresses
+        .iter()
+        .map(|address| address.trim_end_matches('/'))
+    {
+        let alias = address.strip_prefix('@').or(address.strip_prefix("alias:"));
+        let is_meant = |entry: &Value| {
+            entry["url"].as_str().map(|url| url.trim_end_matches('/')) == Some(address)
+                || (alias.is_some() && entry["name"].as_str() == alias)
+        };
+        if entries.iter().any(is_meant)
+            || address.starts_with("file://")
+            || address.starts_with("oci://")
+        {
+            continue;
+        }
+
+        match known.iter().find(|entry| is_meant(entry)) {
+            Some(entry) => entries.push((*entry).clone()),
+            None if address.contains("://") => {
+                entries.push(json!({"name": format!("marea-{}", entries.len()), "url": address}))
+            }
+            None => {}
+        }
+    }
+    Ok(json!({"apiVersion": "v1", "repositories": entries}))
 }
 
 fn describe_repository(repository: &str) -> String {

@@ -33,7 +33,7 @@ const ONE_SECOND: SignedDuration = SignedDuration::from_secs(1);
 #[into_params(parameter_in = Query)]
 pub struct SubmitQuery {
     /// Name of the task, unique in the tenant. Generated if missing.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$", example = "swj-demo")]
+    #[param(value_type = Option<String>, nullable = false, pattern = "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$")]
     pub name: Option<TaskName>,
     /// Only report what would happen, without writing anything.
     #[param(value_type = Option<bool>, nullable = false)]
@@ -42,11 +42,11 @@ pub struct SubmitQuery {
     #[param(value_type = Option<OnFailure>, inline, nullable = false)]
     pub on_failure: OnFailure,
     /// Time that objects have to become healthy, for example `10m`; at most `24h`. Does not limit how long a Job runs.
-    #[param(value_type = Option<String>, nullable = false, example = "10m")]
+    #[param(value_type = Option<String>, nullable = false)]
     pub ready_deadline: Option<String>,
     /// Time for which all new containers have to stay up before they count as healthy, for example `30s`; at most `1h`.
     /// By default a few seconds, and only for containers without a readiness probe.
-    #[param(value_type = Option<String>, nullable = false, example = "30s")]
+    #[param(value_type = Option<String>, nullable = false)]
     pub stable_for: Option<String>,
     /// Cluster to apply to; the default cluster if missing.
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
@@ -59,7 +59,7 @@ pub struct SubmitQuery {
     #[param(value_type = Option<bool>, nullable = false)]
     pub take_over: bool,
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
-    #[param(value_type = Option<String>, nullable = false, example = "48h")]
+    #[param(value_type = Option<String>, nullable = false)]
     pub delete_after: Option<String>,
     /// Leave all objects in the cluster when the task is deleted. Lasts until files with `confirm_prune`.
     #[param(value_type = Option<bool>, nullable = false)]
@@ -105,11 +105,11 @@ pub struct ReplaceQuery {
     #[param(value_type = Option<OnFailure>, inline, nullable = false)]
     pub on_failure: OnFailure,
     /// Time that objects have to become healthy, for example `10m`; at most `24h`. Does not limit how long a Job runs.
-    #[param(value_type = Option<String>, nullable = false, example = "10m")]
+    #[param(value_type = Option<String>, nullable = false)]
     pub ready_deadline: Option<String>,
     /// Time for which all new containers have to stay up before they count as healthy, for example `30s`; at most `1h`.
     /// By default a few seconds, and only for containers without a readiness probe.
-    #[param(value_type = Option<String>, nullable = false, example = "30s")]
+    #[param(value_type = Option<String>, nullable = false)]
     pub stable_for: Option<String>,
     /// Cluster of the task. May be omitted, because a task stays in its cluster.
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
@@ -133,14 +133,14 @@ pub struct ReplaceQuery {
     /// Replace the pods of the task's Deployments and StatefulSets.
     #[param(value_type = Option<bool>, nullable = false)]
     pub restart: bool,
-    /// Run this Job of `?revision=` again.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^Job/[a-z0-9.-]{1,63}$", example = "Job/migrate")]
+    /// Run this Job of `?revision=` again, for example `Job/migrate`.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^Job/[a-z0-9.-]{1,63}$")]
     pub rerun: Option<String>,
     /// Take fields that others have edited, and objects that no live task has.
     #[param(value_type = Option<bool>, nullable = false)]
     pub take_over: bool,
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
-    #[param(value_type = Option<String>, nullable = false, example = "48h")]
+    #[param(value_type = Option<String>, nullable = false)]
     pub delete_after: Option<String>,
     /// Leave all objects in the cluster when the task is deleted. Lasts until files with `confirm_prune`.
     #[param(value_type = Option<bool>, nullable = false)]

@@ -30,8 +30,8 @@ const MAX_VERSION: u64 = (1 << 53) - 1;
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct StatusQuery {
-    /// Time to wait for a version other than `after`, at most `60s`. Then returns the current status.
-    #[param(value_type = Option<String>, nullable = false, example = "1s")]
+    /// Time to wait for a version other than `after`, for example `10s`; at most `60s`. Then returns the current status.
+    #[param(value_type = Option<String>, nullable = false)]
     wait: Option<String>,
     /// Version that the client knows. By default, the current one.
     #[param(value_type = Option<u64>, nullable = false, minimum = 0, maximum = 9_007_199_254_740_991_u64)]
@@ -74,7 +74,7 @@ pub struct TaskListQuery {
     #[serde(deserialize_with = "parse_task_state")]
     pub state: Option<State>,
     /// Return only tasks whose name contains this text. Ignores case.
-    #[param(value_type = Option<String>, nullable = false, max_length = 52, example = "shop")]
+    #[param(value_type = Option<String>, nullable = false, max_length = 52)]
     pub name: Option<String>,
     /// Position to continue from: `next` of the previous page.
     #[param(value_type = Option<String>, nullable = false, format = Uuid, pattern = "^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$")]
@@ -165,8 +165,8 @@ pub struct ObjectQuery {
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct LogQuery {
-    /// `Kind/name` of an object or of one of its pods. By default, every object with pods.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^[A-Za-z]+/[a-z0-9.-]+$", max_length = 300, example = "Job/splitter")]
+    /// `Kind/name` of an object or of one of its pods, for example `Job/splitter`. By default, every object with pods.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^[A-Za-z]+/[a-z0-9.-]+$", max_length = 300)]
     object: Option<String>,
     /// Name of the container. By default, every container.
     #[param(value_type = Option<String>, nullable = false, pattern = "^[a-z0-9-]+$", max_length = 63)]

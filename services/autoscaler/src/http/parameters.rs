@@ -11,7 +11,7 @@ use utoipa::IntoParams;
 #[into_params(parameter_in = Query)]
 pub struct Period {
     /// Length of the period until now, for example `30m`, `24h` or `7d`. By default, `1h`.
-    #[param(value_type = Option<String>, nullable = false, example = "24h")]
+    #[param(value_type = Option<String>, nullable = false)]
     since: Option<String>,
 }
 

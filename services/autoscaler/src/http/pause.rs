@@ -22,8 +22,9 @@ use crate::Autoscaler;
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct PauseOptions {
-    /// End of the pause (RFC 3339). By default, it lasts until somebody resumes the rule.
-    #[param(value_type = Option<String>, nullable = false, format = DateTime, example = "2026-11-01T08:00:00Z")]
+    /// End of the pause (RFC 3339), for example `2026-11-01T08:00:00Z`. By default, it lasts until somebody resumes
+    /// the rule.
+    #[param(value_type = Option<String>, nullable = false, format = DateTime)]
     until: Option<Timestamp>,
     /// True to pause only steps down.
     #[param(value_type = Option<bool>, nullable = false)]

@@ -32,10 +32,10 @@ use crate::{Autoscaler, rules::RuleSet};
 #[into_params(parameter_in = Query)]
 pub struct ReplayOptions {
     /// Length of the period until now, for example `24h` or `7d`. By default, `7d`.
-    #[param(value_type = Option<String>, nullable = false, example = "7d")]
+    #[param(value_type = Option<String>, nullable = false)]
     since: Option<String>,
     /// Time until a new replica is ready. By default, `30s`.
-    #[param(value_type = Option<String>, nullable = false, example = "30s")]
+    #[param(value_type = Option<String>, nullable = false)]
     start_up: Option<String>,
 }
 

@@ -19,13 +19,13 @@ pub struct RunQuery {
     #[param(value_type = Option<OnFailure>, inline, nullable = false)]
     on_failure: OnFailure,
     /// Time that the workers have to become healthy, for example `10m`; at most `24h`. Does not limit the computation.
-    #[param(value_type = Option<String>, nullable = false, example = "10m")]
+    #[param(value_type = Option<String>, nullable = false)]
     ready_deadline: Option<String>,
     /// Cluster to apply to; the default cluster if missing.
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
     target: Option<String>,
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
-    #[param(value_type = Option<String>, nullable = false, example = "48h")]
+    #[param(value_type = Option<String>, nullable = false)]
     delete_after: Option<String>,
 }
 
@@ -41,7 +41,7 @@ pub struct RerunQuery {
     #[param(value_type = Option<OnFailure>, inline, nullable = false)]
     on_failure: OnFailure,
     /// Time that the workers have to become healthy, for example `10m`; at most `24h`. Does not limit the computation.
-    #[param(value_type = Option<String>, nullable = false, example = "10m")]
+    #[param(value_type = Option<String>, nullable = false)]
     ready_deadline: Option<String>,
     /// Cluster of the task. May be omitted, because a task stays in its cluster.
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
@@ -53,7 +53,7 @@ pub struct RerunQuery {
     #[param(value_type = Option<bool>, nullable = false)]
     confirm_prune: bool,
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
-    #[param(value_type = Option<String>, nullable = false, example = "48h")]
+    #[param(value_type = Option<String>, nullable = false)]
     delete_after: Option<String>,
 }
 

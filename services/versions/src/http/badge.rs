@@ -37,10 +37,10 @@ const MAX_TEXT_LENGTH: usize = 40;
 #[into_params(parameter_in = Query)]
 pub struct BadgeQuery {
     /// Environment. By default, the last one that has the service.
-    #[param(value_type = Option<String>, nullable = false, example = "pro")]
+    #[param(value_type = Option<String>, nullable = false)]
     environment: Option<String>,
     /// Tenant, for requests without a token. Its badges must be public.
-    #[param(value_type = Option<String>, nullable = false, example = "shop")]
+    #[param(value_type = Option<String>, nullable = false)]
     tenant: Option<String>,
 }
 

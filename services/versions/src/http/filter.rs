@@ -20,11 +20,11 @@ const MAX_SEARCH_LENGTH: usize = 200;
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct BoardQuery {
-    /// Return only these environments, separated by commas, and services that have a cell there.
-    #[param(value_type = Option<String>, nullable = false, example = "pre,pro")]
+    /// Return only these environments, for example `pre,pro`, and services that have a cell there.
+    #[param(value_type = Option<String>, nullable = false)]
     environment: Option<String>,
     /// Return only services with this text in any field. Ignores case.
-    #[param(value_type = Option<String>, nullable = false, max_length = 200, example = "Ada")]
+    #[param(value_type = Option<String>, nullable = false, max_length = 200)]
     search: Option<String>,
     /// Return only services that need attention: a deployment failed, or a service does not run the deployed version.
     #[param(value_type = Option<bool>, nullable = false)]
@@ -37,7 +37,7 @@ pub struct BoardQuery {
     #[param(value_type = Option<String>, nullable = false, pattern = "^(csv|json)$")]
     format: Option<String>,
     /// Time to wait until the board differs from `If-None-Match`, at most `60s`.
-    #[param(value_type = Option<String>, nullable = false, example = "30s")]
+    #[param(value_type = Option<String>, nullable = false)]
     wait: Option<String>,
 }
 

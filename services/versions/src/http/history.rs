@@ -25,7 +25,7 @@ const MAX_LIMIT: usize = 1_000;
 #[into_params(parameter_in = Query)]
 pub struct HistoryQuery {
     /// Return only deployments to this environment.
-    #[param(value_type = Option<String>, nullable = false, example = "pro")]
+    #[param(value_type = Option<String>, nullable = false)]
     environment: Option<String>,
     /// Maximum number of deployments, 1 to 1000. By default, 50.
     #[param(value_type = Option<u16>, nullable = false, minimum = 1, maximum = 1_000)]

@@ -11,6 +11,8 @@ use utoipa::openapi::{
     security::{HttpAuthScheme, HttpBuilder, SecurityScheme},
 };
 
+mod examples;
+
 /// Path of the document. Clients generate code from it.
 const DOCUMENT_PATH: &str = "/openapi.json";
 /// Folder of Swagger UI's script and style. Below `/docs`, which gateways route already.
@@ -33,9 +35,17 @@ const PAGE: &str = r##"<!doctype html>
 <noscript>This page needs JavaScript. The same description for programs: <a href="/openapi.json">/openapi.json</a></noscript>
 <script src="/docs/assets/swagger-ui-bundle.js"></script>
 <script>
+// Swagger UI would put an example of NDJSON in quotes, and fail on YAML with several documents.
+const keepTextExamples = {
+  afterLoad({fn}) {
+    const createSample = fn.getSampleSchema;
+    this.fn.getSampleSchema = (schema, mediaType, options, example) =>
+      typeof example === "string" ? example : createSample(schema, mediaType, options, example);
+  }
+};
 SwaggerUIBundle({
   url: "/openapi.json", dom_id: "#api", deepLinking: true, filter: true, persistAuthorization: true,
-  tryItOutEnabled: true, defaultModelsExpandDepth: 0, validatorUrl: null
+  tryItOutEnabled: true, defaultModelsExpandDepth: 0, validatorUrl: null, plugins: [keepTextExamples]
 });
 </script>
 "##;
@@ -58,13 +68,14 @@ struct DocumentedRoutes {
     components: Box<RawValue>,
 }
 
-/// Adds title, version, description, and the authentication by bearer token.
+/// Adds title, version, description, examples, and the authentication by bearer token.
 pub(super) fn add_metadata(api: &mut OpenApi) {
     let mut info = Info::new("Marea", env!("CARGO_PKG_VERSION"));
     let description = "Tasks: apply Kubernetes manifests, watch them, revert and delete them. \
                        Contests: cast votes and scores, read standings, logs and audits.";
     info.description = Some(description.into());
     api.info = info;
+    examples::add_examples(api);
 
     let bearer = SecurityScheme::Http(
         HttpBuilder::new()

@@ -13,6 +13,7 @@ mod corpus;
 mod data_folder;
 mod dead_letters;
 mod deadlines;
+mod docs_examples;
 mod doctor;
 mod erasure;
 mod hooks;

@@ -219,7 +219,8 @@ impl<'a> Form<'a> {
                 let (mode, length) = choose_input(field);
                 html! {
                     label.text { (heading)
-                        input name=(name) value=(self.answers.get(name)) inputmode=(mode) maxlength=(length) required[is_required];
+                        input name=(name) value=(self.answers.get(name)) inputmode=(mode) maxlength=(length) required[is_required]
+                            aria-label=[(self.definition.fields.len() == 1).then_some(&self.definition.title)];
                     }
                 }
             }

@@ -185,7 +185,7 @@ impl UsageRecords {
 
     /// Returns the number of days on which a tenant has usage.
     pub async fn count_usage_days(&self, tenant: &TenantName) -> Result<usize, Error> {
-        let pages = list_with_tenant(&self.blobs, keys::USAGE, tenant).await?;
+        let pages = list_with_tenant(&self.blobs, USAGE, tenant).await?;
         Ok(pages
             .iter()
             .filter_map(|key| key.split('/').nth(1))

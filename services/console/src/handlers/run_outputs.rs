@@ -146,7 +146,7 @@ pub(super) fn decode_preview(bytes: &[u8]) -> Option<String> {
     } else {
         ""
     };
-    (!text.is_empty() && !text.contains('\0')).then(|| format!("{text}{more}"))
+    (!text.is_empty() && !pieces::is_binary(bytes)).then(|| format!("{text}{more}"))
 }
 
 /// Reads the run of a task; `None` if it has none, or Marea does not answer in time.

@@ -23,7 +23,8 @@ const CONTESTS: [&str; 4] = [
     "title=Later&choices=Luna%0ASol",
 ];
 /// Pages that only a form, a script or an error leads to.
-const UNLINKED_PAGES: [&str; 8] = [
+const UNLINKED_PAGES: [&str; 9] = [
+    "/tasks/shop/object?object=Deployment%2Fshop",
     "/login",
     "/standings/bands?view=embed",
     "/organize/contests/song/codes?from=1&count=2",
@@ -48,7 +49,7 @@ const EXPECTED_KINDS: [&str; 12] = [
     "/organize/contests/*/texts",
     "/screen/song",
 ];
-const LIST_LINKS: &str = "[...document.querySelectorAll('a[href]')].filter((link) => link.origin === location.origin) \
+const LIST_LINKS: &str = "[...document.querySelectorAll('a[href]')].filter((link) => link.origin === location.origin && !link.hash) \
     .map((link) => link.pathname + link.search)";
 
 /// Returns what the pages that look alike have in common: the route, and the names of the parameters. The main page of
@@ -177,6 +178,12 @@ async fn every_page_of_the_demo_holds_in_light_in_dark_and_on_a_phone() {
     let marea = Installation::start(&["--demo"]).await;
     add_content(&marea).await;
     await_demo(&marea).await;
+    let failing_task = format!(
+        "/tasks/{}",
+        marea.read("/status/shop").await["id"]
+            .as_str()
+            .expect("an id")
+    );
 
     let mut kinds = BTreeSet::from(["/".to_owned()]);
     let mut waiting: VecDeque<_> = ["/"]
@@ -193,10 +200,15 @@ async fn every_page_of_the_demo_holds_in_light_in_dark_and_on_a_phone() {
                 .await;
         }
         inspector.inspect(&path).await;
+        let text = inspector.browser.text().await;
         assert!(
-            !inspector.browser.text().await.contains("hunter2"),
-            "{path} shows a secret"
+            !text.contains("hunter2") && !text.contains("\\u{"),
+            "{path} shows a secret or binary data: {text}"
         );
+        if path == failing_task {
+            // These figures come from the wording of cluster-applier, so only this test notices a change of it.
+            assert!(text.contains("2 of 2 replicas ready; 2 old left"), "{text}");
+        }
 
         let links: Vec<String> =
             serde_json::from_value(inspector.browser.value(LIST_LINKS).await).expect("paths");

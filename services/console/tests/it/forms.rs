@@ -371,18 +371,27 @@ async fn each_form_of_a_contest_takes_effect_once_however_often_it_is_clicked() 
 #[ignore = "servers"]
 async fn the_page_that_strikes_a_ballot_shows_its_choice_its_voter_and_its_time() {
     let marea = Installation::start(&[]).await;
+    let file = contests::samples::BANDS
+        .replacen("bands", "groups", 1)
+        .replace("hidden: [voter]", "");
+    FilledForm::open(&marea, "/organize/file", "/organize/file")
+        .await
+        .with("text", &file)
+        .follow()
+        .await;
+
     let ballot = json!({ "id": "b-1", "voter": "ana", "name": "Alux Nahual", "album": "Mar", "year": 1990, "rank": 1 });
     let cast = testkit::http()
-        .post(format!("{}/votes/bands", marea.url))
+        .post(format!("{}/votes/groups", marea.url))
         .json(&ballot);
     expect_accepted(cast.send().await.expect("answered")).await;
     marea
-        .await_json("/contests/bands/ballots", |log| {
+        .await_json("/contests/groups/ballots", |log| {
             log["ballots"][0].is_object()
         })
         .await;
 
-    let path = "/organize/contests/bands/strike?ballot=b-1";
+    let path = "/organize/contests/groups/strike?ballot=b-1";
     let (_, page) = get_once(&marea.url, path).await;
     assert!(
         ["Alux Nahual", ">ana<", "<time"]
@@ -394,7 +403,7 @@ async fn the_page_that_strikes_a_ballot_shows_its_choice_its_voter_and_its_time(
     FilledForm::read(&marea, &page, "/strike")
         .click_repeatedly()
         .await;
-    let state = marea.read("/contests/bands/strikes?ballot=b-1").await;
+    let state = marea.read("/contests/groups/strikes?ballot=b-1").await;
     assert_eq!([&state["counted"], &state["struck"]], [0, 1]);
 }
 

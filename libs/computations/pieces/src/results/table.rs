@@ -268,7 +268,13 @@ impl<'r> TableReader<'r> {
                 let line = text
                     .strip_suffix('\n')
                     .map_or(&*text, |line| line.strip_suffix('\r').unwrap_or(line));
-                row.push(Cell::Text(line.to_owned()));
+                // An exported table has each output as it is. The others are for people to read.
+                let is_exported = self.max_output_bytes == MAX_OUTPUT_BYTES;
+                row.push(Cell::Text(if record.is_binary && !is_exported {
+                    format!("binary, {}", format_bytes(stdout.bytes))
+                } else {
+                    line.to_owned()
+                }));
                 let end = match stdout.bytes.saturating_sub(self.max_output_bytes) {
                     0 => text,
                     skipped => {

@@ -9,7 +9,7 @@ use maud::{DOCTYPE, html};
 use super::{accepts, error::ErrorDetail};
 
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
-const STYLE: &str = ":root { color-scheme: light dark } \
+const STYLE: &str = ":root { color-scheme: light dark; background: light-dark(#fbfcfd, #10161c); color: light-dark(#17212b, #e7edf3) } \
     body { max-width: 42rem; margin: 3rem auto; padding: 0 1.25rem; font: 1rem/1.5 system-ui, sans-serif; overflow-wrap: break-word } \
     a { color: light-dark(#0b5a8f, #7cc4f5) }";
 

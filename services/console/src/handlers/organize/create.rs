@@ -23,7 +23,7 @@ use super::{
     parse_number,
     short_name::{derive_name, list_variants},
     split_lines,
-    stored::NAME_TAKEN,
+    stored::{NAME_TAKEN, find_stored},
 };
 use crate::{
     account::Permission,
@@ -234,15 +234,15 @@ async fn is_repeat(
     name: &str,
     opens_at_once: bool,
 ) -> bool {
-    let Ok((contest, stored)) = client.contest_defined(name).await else {
+    let Ok(wanted) = answers.to_definition(name) else {
         return false;
     };
-    let is_same = answers
-        .to_definition(name)
-        .is_ok_and(|wanted| wanted.revision() == stored.revision());
+    let Some(contest) = find_stored(client, &wanted).await else {
+        return false;
+    };
     let is_fresh = contest.state == ContestState::Open
         || (contest.state == ContestState::Upcoming && !opens_at_once);
-    if !(is_same && is_fresh && contest.is_manageable() && contest.owner().is_some()) {
+    if !is_fresh {
         return false;
     }
     client

@@ -10,7 +10,7 @@ use contests::Definition;
 use maud::Html;
 use task_model::Problem;
 
-use super::{explain_failure, split_lines, stored::is_stored};
+use super::{explain_failure, split_lines, stored::find_stored};
 use crate::{
     account::Permission,
     error::PageError,
@@ -98,7 +98,9 @@ async fn store_names(
         .replace_contest(&changed, definition.revision())
         .await
     {
-        Err(error) if !is_stored(&reader.client, &changed).await => Err(explain_failure(error)),
+        Err(error) if find_stored(&reader.client, &changed).await.is_none() => {
+            Err(explain_failure(error))
+        }
         _ => Ok(()),
     }
 }

@@ -12,7 +12,7 @@ use task_model::Problem;
 
 use super::{
     explain_failure,
-    stored::{NAME_TAKEN, is_stored},
+    stored::{NAME_TAKEN, find_stored},
 };
 use crate::{
     account::Permission,
@@ -61,7 +61,7 @@ pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
                 // A second click finds the contest of the first.
                 Err(error)
                     if error.has_code(NAME_TAKEN)
-                        && is_stored(&reader.client, &definition).await =>
+                        && find_stored(&reader.client, &definition).await.is_some() =>
                 {
                     return Redirect::to(&organize::manage_path(&definition.name)).into_response();
                 }

@@ -1,17 +1,29 @@
 //! Recognizes a contest that an earlier click has stored.
 
-use client::Client;
+use std::time::Duration;
+
+use client::{Client, Contest};
 use contests::Definition;
 
 /// Code of the API's error for a name that another contest has.
 pub(super) const NAME_TAKEN: &str = "name-taken";
 
-/// Returns true if the reader manages a contest with exactly this definition.
-pub(super) async fn is_stored(client: &Client, wanted: &Definition) -> bool {
-    let stored = client.contest_defined(&wanted.name).await;
-    stored.is_ok_and(|(contest, stored)| {
-        contest.is_manageable()
-            && contest.owner().is_some()
-            && stored.revision() == wanted.revision()
-    })
+/// Number of looks for a contest whose name is taken. The API shows a new contest within a second.
+const MAX_LOOKS: usize = 15;
+/// Pause between them.
+const LOOK_PAUSE: Duration = Duration::from_millis(100);
+
+/// Returns the contest with a taken name if the reader manages it, and it has exactly this definition.
+pub(super) async fn find_stored(client: &Client, wanted: &Definition) -> Option<Contest> {
+    for _ in 0..MAX_LOOKS {
+        match client.contest_defined(&wanted.name).await {
+            Ok((contest, stored)) => {
+                let is_own = contest.is_manageable() && contest.owner().is_some();
+                return (is_own && stored.revision() == wanted.revision()).then_some(contest);
+            }
+            Err(error) if error.status() == Some(404) => tokio::time::sleep(LOOK_PAUSE).await,
+            Err(_) => break,
+        }
+    }
+    None
 }

@@ -36,7 +36,7 @@ pub fn render_service_figures(service: &ServiceFlow) -> Html {
     html! {
         dl {
             dt { "replicas" } dd.replicas { (render_count(service.replicas)) }
-            dt { (name_work(service)) } dd.rate { (render_rate(service.work_per_second())) }
+            dt { (name_work(service)) } dd { (render_rate(service.work_per_second())) }
             dt { "errors" } dd.bad[has_errors] { (render_rate(service.errors_per_second)) }
             dt { "p99" } dd { (render_p99(service.p99_seconds, service.work_per_second())) }
         }

@@ -1,7 +1,6 @@
 """Compares what Marea accepted during a load test with what it has counted or applied."""
 
 import collections
-import contextlib
 import dataclasses
 import datetime
 import json
@@ -167,8 +166,12 @@ def compare_tasks(server: Server, accepted: Accepted) -> tuple[bool, str]:
 
     counts = _await_all(read_states, lambda counts: sum(counts[state] for state in OPEN_STATES))
     for task in states.keys() - set(accepted.deleted):
-        with contextlib.suppress(OSError):
+        try:
             server.send_request(f"/yaml/{task}", "DELETE")
+        except OSError as error:
+            # Otherwise, each further task would wait for the unavailable server again.
+            if find_status(error) >= 500:
+                break
     parts = [f"{counts.pop('DONE', 0):,} DONE"]
     if superseded := counts.pop("SUPERSEDED", 0):
         parts.append(f"{superseded:,} deleted by their users before that")

@@ -87,13 +87,11 @@ impl Asset {
 /// Serves the files.
 pub fn asset_routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
     let assets: [&'static Asset; 4] = [&PAGE_STYLES, &CONTEST_STYLES, &SYSTEM_STYLES, &LIVE_SCRIPT];
-    let add = |routes: Router<S>, asset: &'static Asset| {
-        routes.route(&asset.path, get(async move || asset.respond()))
-    };
-    assets
-        .into_iter()
-        .fold(Router::new(), add)
-        .route("/favicon.ico", get(respond_with_icon))
+    let mut routes: Router<S> = Router::new();
+    for asset in assets {
+        routes = routes.route(&asset.path, get(async move || asset.respond()));
+    }
+    routes.route("/favicon.ico", get(respond_with_icon))
 }
 
 async fn respond_with_icon() -> Response {

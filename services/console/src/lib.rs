@@ -337,11 +337,12 @@ pub async fn run(
     config: Config,
     shutdown: CancellationToken,
 ) -> anyhow::Result<()> {
-    let wrong = |error| bootstrap::ConnectError::Setting(format!("the setting `server`: {error}"));
-    let client = Client::new(&config.server, None).map_err(wrong)?;
-    let wrong =
-        |origin| bootstrap::ConnectError::Setting(format!("the setting `embed_origins`: {origin}"));
-    let routes = routes(&config, process.stopping.clone()).map_err(wrong)?;
+    let client = Client::new(&config.server, None).map_err(|error| {
+        bootstrap::ConnectError::Setting(format!("the setting `server`: {error}"))
+    })?;
+    let routes = routes(&config, process.stopping.clone()).map_err(|origin| {
+        bootstrap::ConnectError::Setting(format!("the setting `embed_origins`: {origin}"))
+    })?;
     process.readiness.add_check("api", move || {
         let client = client.clone();
         async move { check_api(&client).await }

@@ -98,17 +98,15 @@ fn parse_filters(definition: &Definition, asked: Vec<(String, String)>) -> Vec<(
 /// Converts a time to the API's format. Times from a form have no zone and are taken as UTC. Returns any other text
 /// unchanged, and the API rejects it.
 fn parse_time(text: &str) -> String {
-    let of_form = || {
-        text.parse::<DateTime>()
-            .ok()?
-            .to_zoned_datetime(TimeZone::UTC)
-            .ok()
-            .map(|at| at.timestamp())
-    };
-    text.parse::<Timestamp>()
-        .ok()
-        .or_else(of_form)
-        .map_or_else(|| text.to_owned(), |at| at.to_string())
+    if let Ok(at) = text.parse::<Timestamp>() {
+        return at.to_string();
+    }
+    if let Ok(of_form) = text.parse::<DateTime>()
+        && let Ok(at) = of_form.to_zoned_datetime(TimeZone::UTC)
+    {
+        return at.timestamp().to_string();
+    }
+    text.to_owned()
 }
 
 /// Returns the reason of a rejected filter, to be shown on the page.

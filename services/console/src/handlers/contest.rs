@@ -59,11 +59,11 @@ impl ConsoleService {
     /// client with `embed_token` reads them, if there is one.
     pub(super) fn choose_client(&self, reader: &PageReader, layout: ContestLayout) -> Client {
         let is_frame = layout == ContestLayout::Embedded && reader.signed_in().is_none();
-        self.frame_client
-            .as_ref()
-            .filter(|_| is_frame)
-            .unwrap_or(&reader.client)
-            .clone()
+        if is_frame && let Some(client) = &self.frame_client {
+            client.clone()
+        } else {
+            reader.client.clone()
+        }
     }
 }
 

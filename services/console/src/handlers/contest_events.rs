@@ -144,11 +144,11 @@ impl StandingsStream {
     /// Waits until there are standings and the next event is due. Keeps only the latest standings.
     async fn receive_latest(&mut self) -> Option<()> {
         loop {
-            let recount_at = self
-                .unsettled
-                .as_ref()
-                .filter(|_| self.latest.is_none())
-                .map(|(at, _)| *at);
+            let recount_at = if self.latest.is_none() {
+                self.unsettled.as_ref().map(|(at, _)| *at)
+            } else {
+                None
+            };
             tokio::select! {
                 Some(()) = OptionFuture::from(recount_at.map(tokio::time::sleep_until)) => {
                     self.latest = self.unsettled.take().map(|(_, standings)| standings);

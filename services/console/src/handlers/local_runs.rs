@@ -56,22 +56,16 @@ impl FromRequestParts<ConsoleService> for VisibleRuns {
 impl VisibleRuns {
     /// Returns the newest runs.
     pub(super) async fn list(self) -> Vec<ListedRun> {
-        let read = |run: RunFolder| {
-            Some(ListedRun {
-                key: run.key(),
-                folder: run.read_working_folder().ok()?.to_string(),
-                status: run.read_status().ok()?,
-            })
-        };
-        let list = move || {
+        let mut runs: Vec<ListedRun> = tokio::task::spawn_blocking(move || {
             self.0
                 .iter()
                 .flat_map(LocalRuns::list)
                 .flatten()
-                .filter_map(read)
+                .filter_map(|run| read_listed_run(&run))
                 .collect()
-        };
-        let mut runs: Vec<ListedRun> = tokio::task::spawn_blocking(list).await.unwrap_or_default();
+        })
+        .await
+        .unwrap_or_default();
         runs.sort_unstable_by_key(|run| std::cmp::Reverse(run.status.start));
         runs.truncate(page::MAX_LISTED_RUNS);
         runs
@@ -116,15 +110,26 @@ fn read_view(run: &RunFolder) -> pieces::Result<RunView> {
         let _ = results::write_output(&run.open_data()?, &mut preview);
     }
     let length = preview.position() as usize;
-    let read_table = || results::read_sorted_table(&run.open_data()?, &TableOrder::default());
-    let table = has_table_preview(&status)
-        .then(read_table)
-        .and_then(Result::ok);
+    let table = if has_table_preview(&status)
+        && let Ok(data) = run.open_data()
+    {
+        results::read_sorted_table(&data, &TableOrder::default()).ok()
+    } else {
+        None
+    };
     Ok(RunView {
         status,
         output: decode_preview(&buffer[..length]),
         table,
         base: format!("/runs/{}", run.key()),
+    })
+}
+
+fn read_listed_run(run: &RunFolder) -> Option<ListedRun> {
+    Some(ListedRun {
+        key: run.key(),
+        folder: run.read_working_folder().ok()?.to_string(),
+        status: run.read_status().ok()?,
     })
 }
 
@@ -151,14 +156,11 @@ pub async fn show_table(
 ) -> Result<Html, PageError> {
     let run = runs.find(&reader.client, &key).await?;
     let base = format!("/runs/{}", run.key());
-    let read = move || {
-        Ok((
-            results::read_sorted_table(&run.open_data()?, &order)?,
-            order,
-            run.read_status()?.name,
-        ))
-    };
-    let (table, order, name) = read_files(read).await?;
+    let (table, order, name) = read_files(move || {
+        let table = results::read_sorted_table(&run.open_data()?, &order)?;
+        Ok((table, order, run.read_status()?.name))
+    })
+    .await?;
     Ok(page::piece_table(
         &table,
         &order,

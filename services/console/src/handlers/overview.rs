@@ -191,25 +191,26 @@ async fn read_open_contests(client: &Client) -> Result<Vec<OpenContest>, Error> 
         .await?
         .into_iter()
         .filter(|contest| contest.state == ContestState::Open);
-    let read = |contest: Contest| async move {
-        // A contest is listed even if its standings cannot be read.
-        let top = page::MAX_LEADING_ROWS.to_string();
-        let query = [("top", top.as_str())];
-        let (defined, standings) = tokio::join!(
-            client.contest_defined(&contest.name),
-            client.standings(&contest.name, &query)
-        );
-        OpenContest {
-            contest,
-            definition: defined.ok().map(|(_, definition)| definition),
-            standings: standings.map_err(|error| classify_error(&error)),
-        }
-    };
     Ok(stream::iter(contests.take(page::MAX_OPEN_CONTESTS))
-        .map(read)
+        .map(|contest| read_open_contest(client, contest))
         .buffered(MAX_CONCURRENT_REQUESTS)
         .collect()
         .await)
+}
+
+async fn read_open_contest(client: &Client, contest: Contest) -> OpenContest {
+    // A contest is listed even if its standings cannot be read.
+    let top = page::MAX_LEADING_ROWS.to_string();
+    let query = [("top", top.as_str())];
+    let (defined, standings) = tokio::join!(
+        client.contest_defined(&contest.name),
+        client.standings(&contest.name, &query)
+    );
+    OpenContest {
+        contest,
+        definition: defined.ok().map(|(_, definition)| definition),
+        standings: standings.map_err(|error| classify_error(&error)),
+    }
 }
 
 /// Reads the scaling rules and their latest steps. The rules are shown even if the steps cannot be read.

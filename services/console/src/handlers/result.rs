@@ -97,9 +97,11 @@ pub(super) async fn read_preview(
     task: &TaskStatus,
 ) -> Option<Result<ResultPreview, String>> {
     // A program that has ended may have stored a result. Until the task is done, it may be that of an earlier revision.
-    let has_ended =
-        |status: &ObjectStatus| status.object.kind == "Job" && status.health == Health::Healthy;
-    if !task.state.is_final() || !task.objects.iter().any(has_ended) {
+    let has_ended = task
+        .objects
+        .iter()
+        .any(|status| status.object.kind == "Job" && status.health == Health::Healthy);
+    if !task.state.is_final() || !has_ended {
         return None;
     }
     match tokio::time::timeout(RESULT_TIMEOUT, load_preview(client, &task.id.to_string())).await {

@@ -176,10 +176,11 @@ async fn find_namesake(reader: &PageReader, form: &RunForm, error: &Error) -> Op
     let Error::Refused(refusal) = error else {
         return None;
     };
-    let id = refusal
-        .body
-        .id
-        .filter(|_| refusal.body.status == 409 && form.last_run.is_none())?;
+    if refusal.body.status != 409 || form.last_run.is_some() {
+        return None;
+    }
+
+    let id = refusal.body.id?;
     read_last_run(&reader.client, &id.to_string(), None)
         .await
         .ok()
@@ -316,8 +317,10 @@ fn read_number(form: &RunForm, field: &str, default: u16, problems: &mut Vec<Pro
 
 /// Returns the chosen servers; `None` if there are none, so that the computation gets all.
 fn read_servers(form: &RunForm) -> Option<BTreeSet<TaskServer>> {
-    let is_chosen = |server: &TaskServer| form.text(&page::name_server_input(*server)) == "true";
-    let chosen: BTreeSet<TaskServer> = TaskServer::ALL.into_iter().filter(is_chosen).collect();
+    let chosen: BTreeSet<TaskServer> = TaskServer::ALL
+        .into_iter()
+        .filter(|server| form.text(&page::name_server_input(*server)) == "true")
+        .collect();
     (!chosen.is_empty()).then_some(chosen)
 }
 

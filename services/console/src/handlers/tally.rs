@@ -60,8 +60,8 @@ pub async fn show_page(
         || (standings.hidden
             && definition.may_await_reveal()
             && view.layout() != ContestLayout::Private);
-    Ok(match definition.find_tally(&tally).filter(|_| !is_hidden) {
-        Some(rules) => {
+    Ok(match definition.find_tally(&tally) {
+        Some(rules) if !is_hidden => {
             // The API has checked it.
             let date = date.and_then(|date| date.parse().ok());
             page::tally(
@@ -74,7 +74,7 @@ pub async fn show_page(
             )
             .into_response()
         }
-        None => Redirect::to(&format!("/standings/{}", standings.contest)).into_response(),
+        _ => Redirect::to(&format!("/standings/{}", standings.contest)).into_response(),
     })
 }
 

@@ -207,9 +207,10 @@ pub async fn show_changes(
     Query(asked): Query<TaskQuery>,
 ) -> Result<(HeaderMap, Html), PageError> {
     let is_running = asked.run && !reader.client.get_status(&id).await?.state.is_final();
-    let task = match asked.after.filter(|_| !is_running) {
-        Some(after) => reader.client.wait_for_status(&id, after, LONG_POLL).await?,
-        None => reader.client.get_status(&id).await?,
+    let task = if !is_running && let Some(after) = asked.after {
+        reader.client.wait_for_status(&id, after, LONG_POLL).await?
+    } else {
+        reader.client.get_status(&id).await?
     };
     let headers = HeaderMap::from_iter([
         // Limits a page to about three updates per second.

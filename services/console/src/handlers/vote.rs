@@ -285,19 +285,21 @@ async fn reject_missing_id(
 /// Returns the ballot as JSON, without empty fields. All values are texts, which the API reads by its own rule.
 fn ballot_json(form: &VoteForm) -> Vec<u8> {
     let typed = |name: &str| {
-        let other_spelling = || {
-            form.typed
+        let text = form.typed.get(name).or_else(|| {
+            let other_spelling = form
+                .typed
                 .iter()
-                .find(|(sent, _)| form.definition.guess_name(sent) == Some(name))
-        };
-        let text = form
-            .typed
-            .get(name)
-            .or_else(|| other_spelling().map(|(_, text)| text))?;
+                .find(|(sent, _)| form.definition.guess_name(sent) == Some(name));
+            other_spelling.map(|(_, text)| text)
+        })?;
         Some(text.trim()).filter(|text| !text.is_empty())
     };
-    let value = |field: &BallotField| Some((field.name.clone(), Value::from(typed(&field.name)?)));
-    let mut ballot: Map<String, Value> = form.definition.fields.iter().filter_map(value).collect();
+    let mut ballot: Map<String, Value> = Map::new();
+    for field in &form.definition.fields {
+        if let Some(text) = typed(&field.name) {
+            ballot.insert(field.name.clone(), Value::from(text));
+        }
+    }
     ballot.insert("id".to_owned(), form.id.clone().into());
     ballot.extend(typed("voter").map(|voter| ("voter".to_owned(), voter.into())));
     Value::from(ballot).to_string().into_bytes()

@@ -275,6 +275,7 @@ fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Html {
         html! { @if is_removed { i.soft { "removed" } } @else if let Some(value) = value { (format_value(field, value)) } }
     };
     let action = match text("verdict") {
+        _ if !log.is_manageable => None,
         "counted" => Some("Strike…"),
         "struck" if !log.definition.voters.is_jury => Some("Restore…"),
         _ => None,
@@ -291,7 +292,7 @@ fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Html {
             @if log.shows_voters() { td.message role="cell" data-label="Voter" { (text("voter")) } }
             td role="cell" { @if text("verdict") == "counted" { span.good { "counted" } } @else { span.busy { (text("verdict").replace('_', " ")) } }
                 @if !text("ballot").is_empty() { p.message { code { (text("ballot")) } } }
-                @if let Some(action) = action.filter(|_| log.is_manageable) {
+                @if let Some(action) = action {
                     " " a href={ (manage_path(&log.definition.name)) "/strike?ballot=" (utf8_percent_encode(text("id"), NON_ALPHANUMERIC)) } { (action) }
                 }
             }

@@ -91,22 +91,20 @@ impl ContestPage {
     }
 
     fn find_tally<'a>(&'a self, rules: &'a Tally) -> Option<TitledTally<'a>> {
-        let has_ballots = |ranking: &&Ranking| {
-            let has_rows = ranking.rows.iter().any(|row| !row.is_only_listed);
-            let has_counted = self.standings.totals.counted > 0;
-            // An empty period leads to the earlier ones.
-            let has_remarks = ranking.period.is_some() || !ranking.list_warnings().is_empty();
-            (has_rows && self.standings.has_ballots_for(&rules.name))
-                || (has_counted && has_remarks)
-                || ranking.missing_part.is_some()
-        };
-        let ranking = self
-            .standings
-            .tallies
-            .get(&rules.name)
-            .filter(|_| !self.hides_standings())
-            .filter(has_ballots)?;
-        Some(TitledTally {
+        if self.hides_standings() {
+            return None;
+        }
+
+        let ranking = self.standings.tallies.get(&rules.name)?;
+        let has_rows = ranking.rows.iter().any(|row| !row.is_only_listed);
+        let has_counted = self.standings.totals.counted > 0;
+        // An empty period leads to the earlier ones.
+        let has_remarks = ranking.period.is_some() || !ranking.list_warnings().is_empty();
+        let has_ballots = (has_rows && self.standings.has_ballots_for(&rules.name))
+            || (has_counted && has_remarks)
+            || ranking.missing_part.is_some();
+
+        has_ballots.then_some(TitledTally {
             definition: &self.definition,
             rules,
             ranking,

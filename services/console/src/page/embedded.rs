@@ -38,15 +38,19 @@ pub(super) fn render_live(page: &ContestPage) -> Html {
         ContestKind::Votes => choose_form(standings.totals.counted, "vote", "votes"),
         ContestKind::Scores => choose_form(standings.totals.counted, "score", "scores"),
     };
-    let is_medal_table = |kind: ChartKind| matches!(kind, ChartKind::Stacked(_) | ChartKind::Table);
-    let medals = page
-        .tallies()
-        .find(|tally| tally.rules.name != standings.board && is_medal_table(tally.choose_chart()));
+
+    let medals = page.tallies().find(|tally| {
+        tally.rules.name != standings.board
+            && matches!(
+                tally.choose_chart(),
+                ChartKind::Stacked(_) | ChartKind::Table
+            )
+    });
     html! {
         h1 { (standings.title) }
         p.sum {
             strong #counted { (format_number(standings.totals.counted)) } " " (ballots) " "
-            @if let Some(history) = page.history.as_ref().filter(|_| !standings.r#final) {
+            @if !standings.r#final && let Some(history) = &page.history {
                 span.soft { (format_rate(history.per_second)) " per second" } " "
             }
             (state_badge(standings.state, standings.r#final))

@@ -72,12 +72,14 @@ impl<'a> MedalTable<'a> {
                 .or_insert_with(|| vec![empty; columns.len()]);
             values[position] = row.value.as_ref().map(|value| value.units);
         }
-        let add_total = |(name, values): (&'a str, Vec<Option<i64>>)| MedalRow {
-            name,
-            total: values.iter().flatten().copied().reduce(i64::saturating_add),
-            values,
-        };
-        let mut rows: Vec<_> = rows.into_iter().map(add_total).collect();
+        let mut rows: Vec<_> = rows
+            .into_iter()
+            .map(|(name, values)| MedalRow {
+                name,
+                total: values.iter().flatten().copied().reduce(i64::saturating_add),
+                values,
+            })
+            .collect();
         // Equal rows stay ordered by name.
         rows.sort_by_key(|row| (row.name.is_empty(), std::cmp::Reverse(row.total)));
         let decimals = ranking

@@ -112,9 +112,11 @@ pub fn needs_attention(task: &TaskStatus) -> bool {
 
 /// Returns the problem of a task that needs attention, for a table.
 pub(super) fn summarize_problem(task: &TaskStatus) -> Option<String> {
-    let text = explain_task(task, &[])
-        .filter(|_| needs_attention(task))?
-        .text;
+    if !needs_attention(task) {
+        return None;
+    }
+
+    let text = explain_task(task, &[])?.text;
     Some(match text.char_indices().nth(MAX_SUMMARY_LENGTH) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
@@ -151,7 +153,9 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
     let copy = task
         .trial_step
         .and_then(|step| unhealthy().find(|object| object.reason == step.as_str()));
-    if let Some(copy) = copy.filter(|_| severity(worst) == Severity::Progressing) {
+    if let Some(copy) = copy
+        && severity(worst) == Severity::Progressing
+    {
         let text = format!("Rollout with {}: {}", copy.object, copy.message);
         return Some(Explanation {
             text,
@@ -212,9 +216,11 @@ fn explain_revision(
         .objects
         .iter()
         .find(|status| status.object.to_string() == error.object);
-    let cause = status
-        .filter(|_| revision.state == State::Failed)
-        .and_then(|status| find_cause(status, pods));
+    let cause = if revision.state == State::Failed {
+        status.and_then(|status| find_cause(status, pods))
+    } else {
+        None
+    };
     let (cause, detail) = match cause {
         Some(PodCause { plain, message }) => (plain, Some(message)),
         None => (error.message.clone(), None),

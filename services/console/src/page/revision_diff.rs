@@ -119,7 +119,8 @@ fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject> {
         lines: MAX_LINES,
         bytes: MAX_BYTES,
     };
-    let compare = |name: &String| {
+    let mut objects = Vec::new();
+    for name in differing {
         let before = old.get(name);
         let after = new.get(name);
         let change = match (before, after) {
@@ -132,14 +133,14 @@ fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject> {
         let number = all.len();
         let lines: Vec<_> = all.into_iter().take_while(|line| room.take(line)).collect();
         let left_out = number - lines.len();
-        DifferingObject {
+        objects.push(DifferingObject {
             name: name.clone(),
             change,
             lines,
             left_out,
-        }
-    };
-    differing.map(compare).collect()
+        });
+    }
+    objects
 }
 
 /// Room that is left on the page.

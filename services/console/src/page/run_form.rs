@@ -73,10 +73,9 @@ impl RunForm {
 
     /// Returns true if an input below "More options" has a text or a problem.
     fn uses_more_options(&self) -> bool {
-        let is_used = |input: &TextInput| {
+        MORE_INPUTS.iter().any(|input| {
             !self.text(input.name).is_empty() || self.mark_invalid(input.name).is_some()
-        };
-        MORE_INPUTS.iter().any(is_used)
+        })
     }
 
     /// Returns the value of `aria-invalid`.

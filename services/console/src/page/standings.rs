@@ -83,11 +83,11 @@ pub(super) struct Leader {
 
 /// Returns the first row of the board; `None` before the first ballot, and while the public must not see it.
 pub(super) fn find_leader(standings: &Standings) -> Option<Leader> {
-    let rows = &standings
-        .tallies
-        .get(&standings.board)
-        .filter(|_| !standings.hidden && standings.has_ballots_for(&standings.board))?
-        .rows;
+    if standings.hidden || !standings.has_ballots_for(&standings.board) {
+        return None;
+    }
+
+    let rows = &standings.tallies.get(&standings.board)?.rows;
     let mut first = rows.iter().filter(|row| row.place == Some(1));
     Some(Leader {
         name: row_label(&first.next()?.key),

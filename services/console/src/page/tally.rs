@@ -30,17 +30,17 @@ pub fn tally(
 ) -> Html {
     let ranking = standings.tallies.get(&rules.name);
     let period = ranking.and_then(|ranking| ranking.period.as_ref());
-    let has_rows = |ranking: &&Ranking| {
+    let shown = ranking.filter(|ranking| {
         (standings.has_ballots_for(&rules.name) && ranking.total > 0)
             || !ranking.list_warnings().is_empty()
-    };
+    });
     let path = format!("/standings/{}/tallies/{}", standings.contest, rules.name);
 
     let content = html! {
         h1 { (standings.title) ": " (rules.caption()) }
         (section_links(&standings.contest, standings.state, Section::Tally))
         @if let Some(period) = period { (render_period_choice(definition, period, &path, standings.hidden)) }
-        @match (ranking.filter(has_rows), period) {
+        @match (shown, period) {
             (Some(ranking), _) => (render_ranking(standings, TitledTally { definition, rules, ranking }, key, date, &path)),
             (None, Some(period)) => p.soft { (period.describe()) " has no ballots." },
             (None, None) => p.soft { "No ballots counted yet." },
@@ -116,7 +116,7 @@ fn render_ranking(
             None if !key.is_empty() => p #found .bad role="alert" { "This ranking has no row " bdi { (row_label(key)) } "." },
             None => {},
         }
-        @if let Some(medals) = MedalTable::find(tally).filter(|_| ranking.found.is_none()) {
+        @if ranking.found.is_none() && let Some(medals) = MedalTable::find(tally) {
             (medals.render())
             h2 { "Ranking" }
         }

@@ -112,7 +112,7 @@ fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Html {
                     button.primary title="Promote the canary now" { "Approve revision " (revision) }
                 }
             }
-            @if let Some(live) = task.live_revision.filter(|_| task.trial_step.is_some()) {
+            @if task.trial_step.is_some() && let Some(live) = task.live_revision {
                 a.button href={ (path("revert")) "?to=" (live) } data-needs="tasks" data-key="abort" title="Abort the rollout" {
                     "Revert to revision " (live)
                 }

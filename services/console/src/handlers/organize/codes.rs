@@ -31,14 +31,13 @@ impl CodesQuery {
         if let (Ok(from), Ok(count)) = (&from, &count) {
             return Ok((*from, *count));
         }
-        let describe = |(field, read): (&str, Result<u32, String>)| {
-            read.err()
-                .map(|message| Problem::error("out_of_range", message).at(field))
-        };
-        Err([("from", from), ("count", count)]
-            .into_iter()
-            .filter_map(describe)
-            .collect())
+        let mut problems = Vec::new();
+        for (field, number) in [("from", from), ("count", count)] {
+            if let Err(message) = number {
+                problems.push(Problem::error("out_of_range", message).at(field));
+            }
+        }
+        Err(problems)
     }
 }
 

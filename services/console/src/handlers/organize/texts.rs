@@ -95,10 +95,10 @@ async fn add_later_matches(
     search: &str,
 ) -> Result<(), client::Error> {
     let wanted = search.trim().to_lowercase();
-    let is_typed = |position: &usize| definition.fields[*position].is_typed();
-    let tallies = definition.tallies.iter();
-
-    for Tally { name, .. } in tallies.filter(|tally| tally.by.iter().any(is_typed)) {
+    for Tally { name, by, .. } in &definition.tallies {
+        if !by.iter().any(|&at| definition.fields[at].is_typed()) {
+            continue;
+        }
         let mut matches = Vec::new();
         let mut later = client.read_later_rows(standings, name).await?;
         while let Some(page) = later {

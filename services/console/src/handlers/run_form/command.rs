@@ -158,10 +158,11 @@ async fn find_namesake(client: &Client, form: &RunForm, error: &Error) -> Option
     let Error::Refused(refusal) = error else {
         return None;
     };
-    let id = refusal
-        .body
-        .id
-        .filter(|_| refusal.body.status == 409 && form.text("task").is_empty())?;
+    if refusal.body.status != 409 || !form.text("task").is_empty() {
+        return None;
+    }
+
+    let id = refusal.body.id?;
     read_last_run(client, &id.to_string(), None)
         .await
         .ok()?
@@ -174,24 +175,13 @@ async fn send_run(
     mut run: CommandRun,
     files: Vec<(String, computation::InputFile)>,
 ) -> Result<TaskId, Error> {
-    let attach = |(field, file): (String, computation::InputFile)| {
-        let roles = [
-            ("each", FileRole::Each),
-            ("lines", FileRole::Lines),
-            ("rows", FileRole::Rows),
-        ];
-        let role = roles
-            .into_iter()
-            .find(|(name, _)| *name == field)
-            .map_or(FileRole::Input, |(_, role)| role);
-        AttachedFile {
-            path: file.name,
-            role,
-            content: file.content.into(),
-        }
-    };
-    let files: Vec<AttachedFile> = files.into_iter().map(attach).collect();
-    run.options.upload = run.options.upload.filter(|_| files.is_empty());
+    let files: Vec<AttachedFile> = files
+        .into_iter()
+        .map(|(field, file)| attach_file(&field, file))
+        .collect();
+    if !files.is_empty() {
+        run.options.upload = None;
+    }
     let task = Some(form.text("task")).filter(|task| !task.is_empty());
     if let Some(last) = match task {
         Some(task) => read_last_run(client, task, form.latest()).await?,
@@ -209,6 +199,20 @@ async fn send_run(
         .start_command_run(task, sent, &RevisionOptions::default())
         .await?
         .id)
+}
+
+fn attach_file(field: &str, file: computation::InputFile) -> AttachedFile {
+    let role = match field {
+        "each" => FileRole::Each,
+        "lines" => FileRole::Lines,
+        "rows" => FileRole::Rows,
+        _ => FileRole::Input,
+    };
+    AttachedFile {
+        path: file.name,
+        role,
+        content: file.content.into(),
+    }
 }
 
 /// Returns the last computation of a task with the fields of the form, which has only the common ones.
@@ -291,11 +295,12 @@ fn read_run(form: &RunForm) -> Result<CommandRun, Vec<Problem>> {
         again: text("again") == "true",
         ..RunOptions::default()
     };
-    name.filter(|_| problems.is_empty())
-        .map(|name| CommandRun {
+    match name {
+        Some(name) if problems.is_empty() => Ok(CommandRun {
             name,
             image: text("image"),
             options,
-        })
-        .ok_or(problems)
+        }),
+        _ => Err(problems),
+    }
 }

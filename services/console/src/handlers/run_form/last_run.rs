@@ -137,16 +137,17 @@ fn list_server_texts(computation: &Computation) -> Option<BTreeMap<String, Strin
 /// Adds the input files of the last run to the chosen ones, if the form keeps them. A chosen file replaces that of the
 /// same name.
 pub fn keep_inputs(form: &RunForm, mut chosen: Vec<InputFile>) -> Vec<InputFile> {
-    let last = form
-        .last_run
-        .iter()
-        .filter(|_| form.text("keep_inputs") == "true");
-    let is_new = |input: &&InputFile| chosen.iter().all(|other| other.name != input.name);
-    let kept: Vec<InputFile> = last
-        .flat_map(|last| &last.computation.inputs)
-        .filter(is_new)
-        .cloned()
-        .collect();
-    chosen.extend(kept);
+    if form.text("keep_inputs") == "true"
+        && let Some(last) = &form.last_run
+    {
+        let kept: Vec<InputFile> = last
+            .computation
+            .inputs
+            .iter()
+            .filter(|input| chosen.iter().all(|other| other.name != input.name))
+            .cloned()
+            .collect();
+        chosen.extend(kept);
+    }
     chosen
 }

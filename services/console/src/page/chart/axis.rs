@@ -102,29 +102,28 @@ impl Axis {
     pub(super) fn list_ticks(&self) -> Vec<(f64, String)> {
         let [first, last] = self.ends;
         let largest = first.abs().max(last.abs()) as f64 * self.step;
-        let fits = |(size, _): &(f64, &str)| {
-            !self.shows_times && largest >= MIN_SHORTENED.max(*size) && self.step >= size / 10.0
-        };
-        let (size, unit) = UNITS.into_iter().find(fits).unwrap_or((1.0, ""));
+        let (size, unit) = UNITS
+            .into_iter()
+            .find(|(size, _)| {
+                !self.shows_times && largest >= MIN_SHORTENED.max(*size) && self.step >= size / 10.0
+            })
+            .unwrap_or((1.0, ""));
         let decimals = (-(self.step / size).log10() - 1e-9).ceil().clamp(0.0, 9.0) as u8;
-        let format = |value: f64| {
-            format_decimal(
-                (value / size * 10_f64.powi(decimals.into())).round() as i64,
-                decimals,
-            )
-        };
-        let label = |value: f64| match value {
-            0.0 => "0".to_owned(),
-            _ if self.shows_times => duration::format(
-                (value * 10_f64.powi(decimals.into())).round() as i64,
-                decimals,
-            ),
-            _ => format(value) + unit,
-        };
-        (first..=last)
-            .map(|steps| steps as f64 * self.step)
-            .map(|value| (self.locate(value), label(value)))
-            .collect()
+        let scale = 10_f64.powi(decimals.into());
+
+        let mut ticks = Vec::new();
+        for steps in first..=last {
+            let value = steps as f64 * self.step;
+            let label = if value == 0.0 {
+                "0".to_owned()
+            } else if self.shows_times {
+                duration::format((value * scale).round() as i64, decimals)
+            } else {
+                format_decimal((value / size * scale).round() as i64, decimals) + unit
+            };
+            ticks.push((self.locate(value), label));
+        }
+        ticks
     }
 
     /// Renders horizontal grid lines, with their labels left of the image.

@@ -177,13 +177,11 @@ impl LineChart<'_> {
 
     fn choose_dashes(&self, number: usize) -> Option<&'static str> {
         let line = &self.lines[number];
-        let is_alike = |other: &&Line| {
-            other
-                .color
-                .zip(line.color)
-                .is_some_and(|(one, own)| share_hue(one, own))
-        };
-        let earlier = self.lines[..number].iter().filter(is_alike).count();
+        let earlier = self.lines[..number]
+            .iter()
+            .filter_map(|other| other.color)
+            .filter(|&other| line.color.is_some_and(|own| share_hue(other, own)))
+            .count();
         if line.style == LineStyle::Limit {
             Some("5 4")
         } else {
@@ -192,29 +190,23 @@ impl LineChart<'_> {
     }
 
     fn format_values(&self, line: &Line) -> String {
-        let format = |position| {
-            line.values
-                .get(position)
-                .copied()
-                .flatten()
-                .map(self.format)
-                .unwrap_or_default()
-        };
-        self.select().map(format).collect::<Vec<_>>().join("|")
+        self.select()
+            .map(|position| line.values.get(position).copied().flatten())
+            .map(|value| value.map(self.format).unwrap_or_default())
+            .collect::<Vec<_>>()
+            .join("|")
     }
 
     /// Draws a line with gaps for unknown values. Leaves out the inner points of level stretches.
     fn draw(&self, line: &Line, points: &[(i64, Option<f64>)], axis: &Axis) -> String {
-        let place = |(time, value): &(i64, Option<f64>)| {
-            Some(
-                [
-                    self.locate_time(*time) * WIDTH,
-                    (1.0 - axis.locate((*value)?)) * HEIGHT,
-                ]
-                .map(|at| at.round() as i32),
-            )
-        };
-        let mut points = points.iter().map(place).peekable();
+        let mut points = points
+            .iter()
+            .map(|&(time, value)| {
+                let x = self.locate_time(time) * WIDTH;
+                let y = (1.0 - axis.locate(value?)) * HEIGHT;
+                Some([x.round() as i32, y.round() as i32])
+            })
+            .peekable();
         let mut path = String::new();
         let mut last_height = None;
         while let Some(point) = points.next() {

@@ -40,7 +40,7 @@ pub(super) fn render_figures(page: &ContestPage) -> Html {
                     dd { (format_value(tally.ranking.rows.first().and_then(|row| row.value.as_ref()))) }
                 }
             }
-            @if let Some(history) = page.history.as_ref().filter(|_| !standings.r#final) {
+            @if !standings.r#final && let Some(history) = &page.history {
                 div { dt { "Per second" } dd { (format_rate(history.per_second)) } }
             }
             div {

@@ -67,12 +67,13 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
     );
     // Such a history has the whole board, so a row without a value had no ballots yet. Only in a count is that 0.
     let starts_at_zero = is_count && history.list_rows().count() < MAX_HISTORY_ROWS;
-    let to_line = |row: &RowHistory| {
+    let mut lines = Vec::new();
+    for row in history.list_rows().take(MAX_LINES) {
         let values = row
             .values
             .iter()
             .map(|value| value.or(starts_at_zero.then_some(0)));
-        Line {
+        lines.push(Line {
             name: row_label(&row.key),
             color: board.choose_color(&row.key),
             style: if matches!(board.ranking.kind, RankingKind::Best(_)) {
@@ -81,34 +82,24 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
                 LineStyle::Straight
             },
             values: values.map(|value| Some(value? as f64 / scale)).collect(),
-        }
-    };
-    let lines: Vec<Line> = history.list_rows().take(MAX_LINES).map(to_line).collect();
+        });
+    }
     let format_units = if board.ranking.is_duration {
         duration::format
     } else {
         format_decimal
     };
     let format = |value: f64| format_units((value * scale).round() as i64, decimals);
-    let describe = |line: &Line| {
-        format!(
-            "{} {}",
-            line.name,
-            line.values
-                .last()
-                .copied()
-                .flatten()
-                .map(format)
-                .unwrap_or_default()
-        )
-    };
+    let latest: Vec<String> = lines
+        .iter()
+        .map(|line| {
+            let value = line.values.last().copied().flatten();
+            format!("{} {}", line.name, value.map(format).unwrap_or_default())
+        })
+        .collect();
     let is_descending = board.rules.order.is_descending();
     let chart = LineChart {
-        summary: &format!(
-            "{} over time: {}",
-            board.title(),
-            lines.iter().map(describe).collect::<Vec<_>>().join(", ")
-        ),
+        summary: &format!("{} over time: {}", board.title(), latest.join(", ")),
         times: &history.times,
         range,
         lines: &lines,
@@ -164,14 +155,13 @@ pub(super) fn render_rate_chart(page: &ContestPage) -> Html {
 
 /// Returns the rate from each sample to the next, and then the current one.
 fn list_rates(history: &StandingsHistory) -> Vec<Option<f64>> {
-    let rate = |(times, counted): (&[i64], &[u64])| {
-        counted[1].saturating_sub(counted[0]) as f64 / (times[1] - times[0]).max(1) as f64
-    };
     history
         .times
         .windows(2)
         .zip(history.counted.windows(2))
-        .map(rate)
+        .map(|(times, counted)| {
+            counted[1].saturating_sub(counted[0]) as f64 / (times[1] - times[0]).max(1) as f64
+        })
         .chain([history.per_second])
         .map(Some)
         .collect()

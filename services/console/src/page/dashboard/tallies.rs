@@ -70,21 +70,19 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Html {
         Axis::fit([start, end], 1.0 / decimal::scale(decimals) as f64).reverse_if(!is_descending);
     let axis = axis.show_times_if(tally.ranking.is_duration);
     let base = if is_descending { axis.locate(0.0) } else { 0.0 };
-    let to_bar = |row: &RankingRow| {
+    let mut bars = Vec::new();
+    for row in rows {
         let name = row_label(&row.key);
         let value = format_value(row.value.as_ref());
         let scores = row.value.as_ref().and_then(|value| value.count);
-        let to_segment = |(place, amount): (u64, &RowValue)| Segment {
-            ends: [base, axis.locate(amount.to_float())],
-            color: tally.choose_color(&row.key),
-            tip: format!("{name}: {value} (place {})", format_number(place)),
-        };
-        let segments = row
-            .place
-            .zip(row.value.as_ref())
-            .map(to_segment)
-            .into_iter()
-            .collect();
+        let mut segments = Vec::new();
+        if let (Some(place), Some(amount)) = (row.place, &row.value) {
+            segments.push(Segment {
+                ends: [base, axis.locate(amount.to_float())],
+                color: tally.choose_color(&row.key),
+                tip: format!("{name}: {value} (place {})", format_number(place)),
+            });
+        }
         let later = row
             .columns
             .iter()
@@ -95,32 +93,30 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Html {
             .chain(later)
             .collect::<Vec<_>>()
             .join(" ");
-        Bar {
+        bars.push(Bar {
             place: row.place,
             name,
             value,
             detail,
             segments,
-        }
-    };
-    render_bars(
-        &tally.title(),
-        &rows.iter().map(to_bar).collect::<Vec<_>>(),
-        &axis,
-    )
+        });
+    }
+    render_bars(&tally.title(), &bars, &axis)
 }
 
 fn render_ring(tally: TitledTally<'_>) -> Html {
-    let to_part = |row: &RankingRow| Part {
-        name: row_label(&row.key),
-        amount: row.value.as_ref().map_or(0.0, RowValue::to_float),
-        value: format_value(row.value.as_ref()),
-        color: tally.choose_color(&row.key),
-    };
-    render_shares(
-        &tally.title(),
-        &tally.ranking.rows.iter().map(to_part).collect::<Vec<_>>(),
-    )
+    let parts: Vec<_> = tally
+        .ranking
+        .rows
+        .iter()
+        .map(|row| Part {
+            name: row_label(&row.key),
+            amount: row.value.as_ref().map_or(0.0, RowValue::to_float),
+            value: format_value(row.value.as_ref()),
+            color: tally.choose_color(&row.key),
+        })
+        .collect();
+    render_shares(&tally.title(), &parts)
 }
 
 /// Renders how often each number of a part of the key was given. `None` if a row has a number outside of the limits.
@@ -135,16 +131,17 @@ fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Html> {
         }
     }
     let star = if field.has_stars() { "\u{a0}★" } else { "" };
-    let to_part = |(number, count): (&String, i64)| Part {
-        name: format!("{number}{star}"),
-        amount: count as f64,
-        value: format_number(count),
-        color: Some(if field.has_stars() { STAR_COLOR } else { 0 }),
-    };
-    Some(render_columns(
-        &tally.title(),
-        &numbers.iter().zip(counts).map(to_part).collect::<Vec<_>>(),
-    ))
+    let parts: Vec<_> = numbers
+        .iter()
+        .zip(counts)
+        .map(|(number, count): (&String, i64)| Part {
+            name: format!("{number}{star}"),
+            amount: count as f64,
+            value: format_number(count),
+            color: Some(if field.has_stars() { STAR_COLOR } else { 0 }),
+        })
+        .collect();
+    Some(render_columns(&tally.title(), &parts))
 }
 
 fn render_stacks(tally: TitledTally<'_>, table: &MedalTable<'_>) -> Html {

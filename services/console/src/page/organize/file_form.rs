@@ -75,16 +75,12 @@ pub fn render_warnings(
 
 /// Renders problems with line and column, which only those with a file's name have. Each gets an entry of its own.
 fn render_with_lines(problems: &[Problem]) -> Html {
-    let name_file = |problem: &Problem| {
-        let is_unnamed = problem.file.is_empty() && problem.line > 0;
-        Problem {
-            file: if is_unnamed {
-                SHOWN_FILE_NAME.to_owned()
-            } else {
-                problem.file.clone()
-            },
-            ..problem.clone()
+    let mut problems = problems.to_vec();
+    for problem in &mut problems {
+        if problem.file.is_empty() && problem.line > 0 {
+            problem.file = SHOWN_FILE_NAME.to_owned();
         }
-    };
-    html! { @for problem in problems { (render_problems(&[name_file(problem)])) } }
+    }
+
+    html! { @for problem in problems { (render_problems(&[problem])) } }
 }

@@ -56,7 +56,7 @@ pub fn manage_live(managed: &ManagedContest) -> Html {
         .shared_address()
         .and_then(|shared| shared.describe_move(managed.now));
     html! {
-        @if let Some(warning) = moved.filter(|_| managed.definition.audience.is_some()) {
+        @if managed.definition.audience.is_some() && let Some(warning) = moved {
             p #moved .reason.busy role="alert" data-key="moved" { (warning) }
         }
         @if let Some(standings) = standings {
@@ -69,7 +69,7 @@ pub fn manage_live(managed: &ManagedContest) -> Html {
                 div { dt { "Counted" } dd #counted { (format_number(standings.totals.counted)) } }
             }
             @if !managed.gate.round.is_first() { div { dt { "Round" } dd #round { (managed.gate.round) } } }
-            @if let Some(at) = managed.gate.find_planned_change(&managed.definition.open, managed.now).filter(|_| is_running) {
+            @if is_running && let Some(at) = managed.gate.find_planned_change(&managed.definition.open, managed.now) {
                 div {
                     dt { (if state == ContestState::Open { "Closes" } else { "Opens" }) }
                     dd { (render_time_left(at, managed.now)) }
@@ -86,7 +86,7 @@ pub fn manage_live(managed: &ManagedContest) -> Html {
         @if let Some(jury) = &managed.jury {
             (render_jury(&managed.definition, jury, can_change.then_some(managed.gate.round)))
         }
-        @if let Some(standings) = standings.filter(|_| can_change && managed.contest.owner().is_some()) {
+        @if can_change && managed.contest.owner().is_some() && let Some(standings) = standings {
             (render_removal(&managed.definition, standings))
         }
     }

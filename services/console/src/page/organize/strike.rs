@@ -72,9 +72,11 @@ pub fn confirm_ballots(
         },
         command.describe_subject(definition)
     );
-    let refusal = state
-        .filter(|_| !can_strike && !can_restore)
-        .and_then(|state| state.find_refusal(command, definition));
+    let refusal = if can_strike || can_restore {
+        None
+    } else {
+        state.and_then(|state| state.find_refusal(command, definition))
+    };
     let named = [
         ("voter", &command.voter),
         ("ballot", &command.ballot),

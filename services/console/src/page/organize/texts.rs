@@ -20,14 +20,13 @@ const MAX_TEXTS: usize = 200;
 
 /// Returns the fields whose typed texts can be in a ranking.
 pub fn list_typed_fields(definition: &Definition) -> impl Iterator<Item = &BallotField> {
-    let is_ranked = |position: &usize| {
-        definition
-            .tallies
-            .iter()
-            .any(|tally| tally.by.contains(position))
-    };
     (0..definition.fields.len())
-        .filter(is_ranked)
+        .filter(|position| {
+            definition
+                .tallies
+                .iter()
+                .any(|tally| tally.by.contains(position))
+        })
         .map(|position| &definition.fields[position])
         .filter(|field| field.is_typed())
 }

@@ -20,9 +20,11 @@ pub(super) fn render_map(view: &RunView) -> Html {
         (cells as f64 * 4.0 / 3.0).sqrt().round() as usize
     };
     let per_cell = status.total.div_ceil(cells as u32);
-    let pictures = view
-        .list_pictures(MAX_THUMBNAIL_BYTES)
-        .filter(|_| per_cell == 1 && !status.phase.has_ended());
+    let pictures = if per_cell == 1 && !status.phase.has_ended() {
+        view.list_pictures(MAX_THUMBNAIL_BYTES).collect()
+    } else {
+        Vec::new()
+    };
     let class = |cell| match cell {
         '#' => "done",
         '+' => "partly",

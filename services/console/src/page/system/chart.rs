@@ -27,12 +27,12 @@ pub struct Times<'a> {
 impl Times<'_> {
     /// Renders named lines with one value per time. The chart begins with the first whole minute that has a value.
     pub fn render_chart(self, title: &str, lines: &[(LineKind, &str, &[Option<f64>])]) -> Html {
-        let known = |position: &usize| {
+        let first_known = (0..self.all.len()).find(|position| {
             lines
                 .iter()
                 .any(|(.., values)| matches!(values.get(*position), Some(Some(_))))
-        };
-        let (Some(first), Some(&end)) = ((0..self.all.len()).find(known), self.all.last()) else {
+        });
+        let (Some(first), Some(&end)) = (first_known, self.all.last()) else {
             return html! { p.unknown { (title) ": unknown" } };
         };
         let start = end
@@ -43,25 +43,26 @@ impl Times<'_> {
             .zip(lines[0].2)
             .filter(|(time, _)| **time >= start);
         let highest = main.filter_map(|(_, value)| *value).fold(0.0, f64::max);
-        let to_line = |(kind, name, values): &(LineKind, &str, &[Option<f64>])| {
+        let mut chart_lines = Vec::new();
+        for (kind, name, values) in lines {
             let (color, style) = match kind {
                 LineKind::Main => (Some(0), LineStyle::Straight),
                 LineKind::Second => (Some(2), LineStyle::Straight),
                 LineKind::Steps => (Some(0), LineStyle::Steps),
                 LineKind::Target => (None, LineStyle::Limit),
             };
-            Line {
+            chart_lines.push(Line {
                 name: (*name).to_owned(),
                 color,
                 style,
                 values: values.to_vec(),
-            }
-        };
+            });
+        }
         let chart = LineChart {
             summary: &format!("{title}: at most {}", format_value(highest)),
             times: self.all,
             range: [start, end],
-            lines: &lines.iter().map(to_line).collect::<Vec<_>>(),
+            lines: &chart_lines,
             has_zero: true,
             is_reversed: false,
             shows_times: false,

@@ -53,9 +53,12 @@ pub fn render_ballot_rates(history: &FlowHistory, period: Period) -> Html {
 
 /// Renders the workloads that Marea's autoscaler scales.
 pub fn render_rules(flow: &Flow, period: Period) -> Html {
-    let Some(history) = flow.history.as_ref().filter(|_| !flow.rules.is_empty()) else {
+    let Some(history) = &flow.history else {
         return html! {};
     };
+    if flow.rules.is_empty() {
+        return html! {};
+    }
     html! {
         section aria-labelledby="flow-rules" #rules {
             h2 #flow-rules { "Scaling rules" }
@@ -117,7 +120,9 @@ fn render_service(
         service.scaling,
         ServiceScaling::Load { .. } | ServiceScaling::Other
     );
-    let history = history.filter(|_| is_scaled || !OTHER_SERVICES.contains(&service.name.as_str()));
+    if !is_scaled && OTHER_SERVICES.contains(&service.name.as_str()) {
+        return html! {};
+    }
     let Some((times, values)) = history.and_then(|all| {
         Some((
             Times {

@@ -79,12 +79,12 @@ fn list_stars(form: &VoteForm, field: &BallotField) -> Option<Vec<InputOption>> 
     {
         return None;
     }
-    let star = |number: i64| InputOption {
+    let stars = (1..=max).map(|number| InputOption {
         value: number.to_string(),
         label: html! { span.star aria-hidden="true" { "★" } (number) },
         is_chosen: typed == number.to_string(),
-    };
-    Some((1..=max).map(star).collect())
+    });
+    Some(stars.collect())
 }
 
 pub(super) fn typed_text<'a>(form: &'a VoteForm, name: &str) -> &'a str {

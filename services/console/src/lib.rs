@@ -115,6 +115,7 @@ pub fn routes_in_process(
         is_simulated,
         local_runs,
     } = facts;
+
     let client = Client::new(&config.server, None)?;
     let frame_policy =
         build_frame_policy(&config.embed_origins).map_err(|invalid| client::Error::Server {
@@ -123,6 +124,7 @@ pub fn routes_in_process(
         })?;
     let frame_token = Some(config.embed_token.expose()).filter(|token| !token.is_empty());
     let frame_client = frame_token.map(|token| client.with_token(Some(token.to_owned())));
+
     let secure_cookie = config.secure_cookie;
     let older_tasks = OlderTasks::default();
     let service = ConsoleService {
@@ -135,6 +137,7 @@ pub fn routes_in_process(
         older_tasks,
         stopping,
     };
+
     Ok(Router::new()
         .route("/", get(handlers::overview::show_page))
         .route("/changes/overview", get(handlers::overview::show_changes))
@@ -343,16 +346,19 @@ pub async fn run(
     let routes = routes(&config, process.stopping.clone()).map_err(|origin| {
         bootstrap::ConnectError::Setting(format!("the setting `embed_origins`: {origin}"))
     })?;
+
     process.readiness.add_check("api", move || {
         let client = client.clone();
         async move { check_api(&client).await }
     });
+
     // When a gateway serves page and API at one address, it sends this path to the API.
     let document = find_api_page(&config.server, "/docs");
     let routes = routes.route(
         "/docs",
         get(async move || Redirect::temporary(document.as_str())),
     );
+
     // The same applies to the pages for an audience.
     let server = config.server.clone();
     let redirect = get(move |uri: Uri| {
@@ -363,11 +369,14 @@ pub async fn run(
     let routes = routes
         .route("/vote/{contest}", redirect.clone())
         .route("/screen/{contest}", redirect);
+
     // The API sends browsers from its path to the board. This does the same without a gateway.
     let routes = routes.route("/versions", get(handlers::releases::redirect_to_board));
+
     let listener = TcpListener::bind(&config.listen).await;
     let listener = listener.with_context(|| format!("cannot listen on {}", config.listen))?;
     tracing::info!(address = %listener.local_addr()?, "listening");
+
     let max_age = process.platform.max_connection_age();
     bootstrap::serve(
         listener,

@@ -31,11 +31,13 @@ pub async fn show_page(
             page::render_secret_log(&definition, contest.state, reader.signed_in()).into_response(),
         );
     }
+
     let cursor = asked
         .iter()
         .find(|(name, value)| name == "cursor" && !value.is_empty())
         .map(|(_, c)| c.clone());
     let asked = parse_filters(&definition, asked);
+
     let mut query = vec![("limit", PAGE_SIZE)];
     query.extend(
         asked
@@ -43,6 +45,7 @@ pub async fn show_page(
             .map(|(name, value)| (name_field_filter(&definition, name, value), value.as_str())),
     );
     query.extend(cursor.as_deref().map(|cursor| ("cursor", cursor)));
+
     let mut answer = reader.client.ballots(&name, &query).await;
     for _ in 0..MAX_SKIPPED_PAGES {
         let Some(next) = answer
@@ -57,6 +60,7 @@ pub async fn show_page(
         let further = [&query[..], &[("cursor", &next)]].concat();
         answer = reader.client.ballots(&name, &further).await;
     }
+
     let (status, found) = explain_refusal(answer)?;
     let log = BallotLog {
         definition,
@@ -85,6 +89,7 @@ fn parse_filters(definition: &Definition, asked: Vec<(String, String)>) -> Vec<(
         {
             continue;
         }
+
         let value = if matches!(name.as_str(), "since" | "until") {
             parse_time(value)
         } else {

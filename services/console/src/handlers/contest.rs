@@ -77,6 +77,7 @@ async fn read_page(
         client.standings_with_history(name, &[TOP_ROWS])
     )?;
     let (_, definition) = defined;
+
     let mut page = ContestPage {
         definition,
         standings: read.standings,
@@ -85,6 +86,7 @@ async fn read_page(
         layout: asked.layout(),
         period: asked.since,
     };
+
     if page.shows_waiting() {
         page.waiting = count_waiting_ballots(client).await;
     }
@@ -104,12 +106,14 @@ pub async fn show_page(
         })
         .await;
     }
+
     let shown = read_page(
         &service.choose_client(&reader, asked.layout()),
         &name,
         &asked,
     )
     .await?;
+
     // Only this layout has no forms and no links that change anything, so other sites may embed it.
     let policy = (shown.layout == ContestLayout::Embedded)
         .then_some((header::CONTENT_SECURITY_POLICY, service.frame_policy));
@@ -135,6 +139,7 @@ pub async fn show_changes(
         })
         .await;
     }
+
     let shown = read_page(
         &service.choose_client(&reader, asked.layout()),
         &name,
@@ -142,6 +147,7 @@ pub async fn show_changes(
     )
     .await?;
     let live = page::contest_live(&shown);
+
     let headers = HeaderMap::from_iter([
         (super::PAUSE_HEADER, HeaderValue::from_static("2000")),
         (
@@ -168,6 +174,7 @@ async fn show_screen(
     if definition.audience.is_some() {
         return Ok(Redirect::to(&audience::screen_path(&definition.name)).into_response());
     }
+
     let top = Screen::MAX_ROWS.to_string();
     let standings = client
         .standings(
@@ -178,6 +185,7 @@ async fn show_screen(
             ],
         )
         .await?;
+
     let now = Timestamp::now();
     let screen = Screen {
         definition: &definition,

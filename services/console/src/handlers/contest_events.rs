@@ -66,6 +66,7 @@ pub async fn stream_changes(
     let client = service.choose_client(&reader, asked.layout());
     let (_, definition) = client.contest_defined(&name).await?;
     let lines = open_standings(&client, &name).await?;
+
     let last = headers
         .get("last-event-id")
         .and_then(|v| v.to_str().ok())
@@ -82,6 +83,7 @@ pub async fn stream_changes(
         latest: None,
         unsettled: None,
     };
+
     Ok(bootstrap::http::stream_events(
         stream,
         |mut stream| async move {
@@ -103,12 +105,14 @@ impl StandingsStream {
             let mut shown = self
                 .add_definition(serde_json::from_str(&text).ok()?)
                 .await?;
+
             self.unsettled = shown
                 .shows_waiting()
                 .then(|| (Instant::now() + RECOUNT_INTERVAL, text));
             if shown.shows_waiting() {
                 shown.waiting = count_waiting_ballots(&self.client).await;
             }
+
             let live = page::contest_live(&shown);
             let version = hash_live_part(&live);
             if self.known.as_ref() != Some(&version) {
@@ -149,6 +153,7 @@ impl StandingsStream {
             } else {
                 None
             };
+
             tokio::select! {
                 Some(()) = OptionFuture::from(recount_at.map(tokio::time::sleep_until)) => {
                     self.latest = self.unsettled.take().map(|(_, standings)| standings);

@@ -28,6 +28,7 @@ async fn read_contests(reader: &PageReader, number: usize) -> Result<ContestList
     // Stable, so contests in the same state keep their order.
     contests.sort_by_key(|contest| place_of(contest.state));
     let page = TablePage::new(number, CONTESTS_PER_PAGE, contests.len());
+
     let listed = |contest: Contest| async move {
         // A contest is listed even if its standings cannot be read.
         let standings = reader
@@ -43,10 +44,12 @@ async fn read_contests(reader: &PageReader, number: usize) -> Result<ContestList
         .buffered(MAX_CONCURRENT_REQUESTS)
         .collect()
         .await;
+
     // Only administrators may read them, and only while ingest answers.
     let file_problems =
         tokio::time::timeout(PROBLEMS_TIMEOUT, reader.client.list_file_problems()).await;
     let file_problems = file_problems.ok().and_then(Result::ok).unwrap_or_default();
+
     Ok(ContestList {
         listed,
         page,

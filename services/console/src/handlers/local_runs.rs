@@ -103,6 +103,7 @@ async fn read_files<T: Send + 'static>(
 
 fn read_view(run: &RunFolder) -> pieces::Result<RunView> {
     let status = run.read_status()?;
+
     let mut buffer = vec![0; PREVIEW_BYTES + 1];
     let mut preview = io::Cursor::new(&mut buffer[..]);
     if status.phase.has_ended() && status.output_bytes > 0 && status.total <= MAX_PREVIEWED_PIECES {
@@ -110,6 +111,7 @@ fn read_view(run: &RunFolder) -> pieces::Result<RunView> {
         let _ = results::write_output(&run.open_data()?, &mut preview);
     }
     let length = preview.position() as usize;
+
     let table = if has_table_preview(&status)
         && let Ok(data) = run.open_data()
     {
@@ -117,6 +119,7 @@ fn read_view(run: &RunFolder) -> pieces::Result<RunView> {
     } else {
         None
     };
+
     Ok(RunView {
         status,
         output: decode_preview(&buffer[..length]),
@@ -176,6 +179,7 @@ pub async fn show_changes(
 ) -> Result<(HeaderMap, Html), PageError> {
     let run = runs.find(&reader.client, &key).await?;
     let view = read_files(move || read_view(&run)).await?;
+
     let name = &view.status.name;
     let phase = view.status.phase;
     let headers = [
@@ -209,6 +213,7 @@ pub async fn send_output(
 
 fn open_output(run: RunFolder, output: RunOutput<'_>) -> pieces::Result<OutputWriter> {
     let status = run.read_status()?;
+
     // A page shows many pictures, which must not each read the journal.
     if let Some(file) = status
         .files
@@ -222,6 +227,7 @@ fn open_output(run: RunFolder, output: RunOutput<'_>) -> pieces::Result<OutputWr
                 .during("send the file")
         }));
     }
+
     let data = run.open_data()?;
     Ok(match output {
         RunOutput::Text => Box::new(move |out| results::write_output(&data, out)),

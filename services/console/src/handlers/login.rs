@@ -81,6 +81,7 @@ pub async fn log_in(
         )
         .await;
     };
+
     let client = service.client.with_token(Some(token.to_owned()));
     match find_first_page(&client, keep_local(&login.next)).await {
         Ok(address) => {
@@ -93,6 +94,7 @@ pub async fn log_in(
                 let name = format!("Token {}", sender.format_name());
                 Account::new(&name, &sender.tenant, sender.scopes)
             });
+
             let cookies = [
                 cookie,
                 session::account_cookie(account.as_ref(), service.secure_cookie),
@@ -126,6 +128,7 @@ pub(super) async fn find_first_page<'a>(
         Err(error) if matches!(error.status(), Some(403 | 404)) => error,
         Err(error) => return Err(error),
     };
+
     match client.contests().await {
         Ok(_) if wanted == "/" || wanted.starts_with("/tasks") || wanted.starts_with("/upload") => {
             Ok("/standings")

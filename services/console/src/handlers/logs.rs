@@ -161,6 +161,7 @@ pub async fn stream_lines(
         end: Instant::now() + STREAM_TIME,
         is_first: true,
     };
+
     Ok(bootstrap::http::stream_events(
         stream,
         |mut stream| async move {
@@ -183,6 +184,7 @@ impl LogStream {
     async fn next_lines(&mut self) -> Option<Vec<String>> {
         let mut batch = Vec::new();
         let mut until = self.end;
+
         while let Some(lines) = &mut self.lines {
             let next = tokio::select! {
                 () = self.stopping.cancelled() => return None,
@@ -200,10 +202,12 @@ impl LogStream {
                 Ok(Err(_)) => (self.lines, self.end) = (None, Instant::now()),
                 Err(_elapsed) => break,
             }
+
             if batch.len() >= MAX_LINES {
                 break;
             }
         }
+
         if batch.is_empty() && self.lines.is_none() {
             // The log has ended. The browser would reconnect at once and read it again.
             tokio::select! {

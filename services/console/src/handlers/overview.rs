@@ -79,6 +79,7 @@ pub async fn show_changes(
         older_tasks::MAX_AGE,
     ))
     .await?;
+
     let headers = [
         (PAUSE_HEADER, HeaderValue::from_static("5000")),
         (

@@ -66,6 +66,7 @@ pub async fn begin_login(
         Ok(login) => login,
         Err(error) => return report_failure(&service, error, &next).await,
     };
+
     let next = if next.len() <= MAX_NEXT_BYTES {
         keep_local(&next)
     } else {
@@ -78,6 +79,7 @@ pub async fn begin_login(
         tenant,
     })
     .expect("it has only texts");
+
     (
         [(header::SET_COOKIE, create_cookie(&service, Some(&begun)))],
         Redirect::to(&login.url),
@@ -103,6 +105,7 @@ pub async fn complete_login(
             "this browser has not asked for this login, or it has taken too long; sign in again";
         return refuse_login(&service, StatusCode::UNAUTHORIZED, why, "").await;
     };
+
     // The provider's reason is not shown, because any link can contain one.
     let Some(code) = code else {
         return refuse_login(
@@ -113,6 +116,7 @@ pub async fn complete_login(
         )
         .await;
     };
+
     let proof = LoginProof::Browser {
         code,
         state,
@@ -124,11 +128,13 @@ pub async fn complete_login(
         Ok(session) => session,
         Err(error) => return report_failure(&service, error, &next).await,
     };
+
     end_session(&reader).await;
     let client = service.client.with_token(Some(session.token.clone()));
     let next = find_first_page(&client, keep_local(&next))
         .await
         .unwrap_or("/");
+
     let account = account_cookie(
         Some(&Account::new(
             &session.person,
@@ -140,6 +146,7 @@ pub async fn complete_login(
     let cookies = token_cookie(Some(&session.token), service.secure_cookie).into_iter();
     let cookies = cookies.chain([account, create_cookie(&service, None)]);
     let cookies = AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie)));
+
     if request.tenant.is_none() && !session.other_tenants.is_empty() {
         (cookies, page::render_tenant_choice(&session, next)).into_response()
     } else {

@@ -124,6 +124,7 @@ pub async fn stream_board(
     if let Some(last) = headers.get("last-event-id").and_then(|id| id.to_str().ok()) {
         last.clone_into(&mut asked.after);
     }
+
     let stream = BoardStream {
         client: reader.client,
         stopping: service.stopping,
@@ -152,6 +153,7 @@ impl BoardStream {
             } else {
                 format!("\"{}\"", self.asked.after)
             };
+
             let changed = async {
                 let answer = self.client.wait_for_versions(&selection, &known, LONG_POLL);
                 tokio::join!(answer, tokio::time::sleep(MIN_EVENT_INTERVAL)).0
@@ -160,11 +162,13 @@ impl BoardStream {
                 () = self.stopping.cancelled() => return None,
                 answer = changed => answer.ok()?,
             };
+
             let Some(TaggedBoard { board, tag }) = answer else {
                 // Nothing has changed. Without a tag, the API sends the same board again, so that its ages are updated.
                 self.asked.after.clear();
                 continue;
             };
+
             self.asked.after = unquote(&tag);
             let tag = self.asked.after.clone();
             let number = self.asked.page;
@@ -195,6 +199,7 @@ async fn read_service(client: &Client, name: &str) -> Result<ServiceDetails, Pag
         client.version_history(name, HISTORY_LENGTH),
         client.versions(&selection),
     );
+
     let history = history?;
     let environments = board?.environments;
     let service = match (service, name.parse()) {
@@ -208,6 +213,7 @@ async fn read_service(client: &Client, name: &str) -> Result<ServiceDetails, Pag
         },
         (service, _) => service?,
     };
+
     Ok(ServiceDetails {
         environments,
         service,

@@ -59,6 +59,7 @@ pub async fn send_result(
 ) -> Result<Response, PageError> {
     let result = reader.client.get_result(&id).await?;
     let picture = find_type(&PICTURE_TYPES, &result);
+
     let disposition = if picture.is_some() {
         "inline"
     } else {
@@ -70,6 +71,7 @@ pub async fn send_result(
     } else {
         &result.name
     };
+
     let headers = [
         (
             header::CONTENT_TYPE,
@@ -82,6 +84,7 @@ pub async fn send_result(
     ];
     let policy = picture.map(|_| [(header::CONTENT_SECURITY_POLICY, PICTURE_POLICY)]);
     let length = result.bytes.map(|bytes| [(header::CONTENT_LENGTH, bytes)]);
+
     Ok((
         headers,
         policy,
@@ -104,6 +107,7 @@ pub(super) async fn read_preview(
     if !task.state.is_final() || !has_ended {
         return None;
     }
+
     match tokio::time::timeout(RESULT_TIMEOUT, load_preview(client, &task.id.to_string())).await {
         Ok(Ok(preview)) => Some(Ok(preview)),
         // Other tasks need no result.
@@ -122,6 +126,7 @@ async fn load_preview(client: &Client, id: &str) -> Result<ResultPreview, Error>
     let result = client.get_result(id).await?;
     let name = result.name.clone();
     let bytes = result.bytes;
+
     let content = if find_type(&PICTURE_TYPES, &result).is_some() {
         if bytes.is_some_and(|bytes| bytes > MAX_PICTURE_BYTES) {
             PreviewContent::Hidden
@@ -135,6 +140,7 @@ async fn load_preview(client: &Client, id: &str) -> Result<ResultPreview, Error>
     } else {
         PreviewContent::Hidden
     };
+
     Ok(ResultPreview {
         name,
         bytes,

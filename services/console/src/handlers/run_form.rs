@@ -94,6 +94,7 @@ pub async fn run_computation(
     };
     let files = read_parts(multipart, &mut form, MAX_INPUT_BYTES).await;
     let inputs = files.map(|files| files.into_iter().map(|(_, file)| file).collect());
+
     let last = match form.text("task") {
         "" => Ok(None),
         task => read_last_run(&reader.client, task, form.latest()).await,
@@ -105,6 +106,7 @@ pub async fn run_computation(
             return show_form_again(form, problems, status, &reader);
         }
     }
+
     let computation =
         match inputs.and_then(|inputs| read_computation(&form, keep_inputs(&form, inputs))) {
             Ok(computation) => computation,
@@ -112,6 +114,7 @@ pub async fn run_computation(
                 return show_form_again(form, problems, StatusCode::UNPROCESSABLE_ENTITY, &reader);
             }
         };
+
     match send_computation(&reader, &form, &computation).await {
         Ok(accepted) => Redirect::to(&format!("/tasks/{}", accepted.id)).into_response(),
         Err(error) => {
@@ -218,10 +221,12 @@ async fn read_parts(
         // A browser sends an empty part if no file was selected.
         form.input_names
             .extend(file_name.clone().filter(|file_name| !file_name.is_empty()));
+
         let content = part
             .bytes()
             .await
             .map_err(|error| vec![explain_unreadable(&error, max_bytes)])?;
+
         match file_name {
             Some(name) if name.is_empty() => {}
             Some(file_name) => inputs.push((
@@ -258,6 +263,7 @@ fn read_computation(form: &RunForm, inputs: Vec<InputFile>) -> Result<Computatio
     let workers = format!("{}..{}", text("min_workers"), text("max_workers"));
     let workers = accept_value(workers.parse::<Workers>(), "workers", &mut problems);
     let name = accept_value(text("name").parse::<TaskName>(), "name", &mut problems);
+
     let computation = Computation {
         // Other values replace wrong ones, so that the rest is checked as well.
         name: name.unwrap_or_else(|| TaskName::generated(TaskId::new())),
@@ -280,6 +286,7 @@ fn read_computation(form: &RunForm, inputs: Vec<InputFile>) -> Result<Computatio
         },
         inputs,
     };
+
     problems.extend(write_manifests(&computation).err().into_iter().flatten());
     if problems.is_empty() {
         Ok(computation)
@@ -356,6 +363,7 @@ fn read_settings(text: &str, problems: &mut Vec<Problem>) -> BTreeMap<String, St
                 }
             }
         };
+
         problems.push(Problem::error("setting", message).at("set"));
     }
     settings

@@ -116,6 +116,7 @@ pub(super) fn describe_download(output: RunOutput<'_>, body: Body) -> Response {
             path.rsplit('/').next().unwrap_or(path),
         ),
     };
+
     let disposition = if shown_as.is_some() {
         "inline"
     } else {
@@ -155,6 +156,7 @@ pub(super) async fn read_run(client: &Client, task: &TaskStatus) -> Option<RunVi
         .await
         .ok()?
         .ok()??;
+
     let read_output = async {
         let mut bytes = vec![];
         let id = task.id.to_string();
@@ -178,6 +180,7 @@ pub(super) async fn read_run(client: &Client, task: &TaskStatus) -> Option<RunVi
     } else {
         None
     };
+
     let read_table = async {
         client
             .get_sorted_table(&task.id.to_string(), &TableOrder::default())
@@ -192,6 +195,7 @@ pub(super) async fn read_run(client: &Client, task: &TaskStatus) -> Option<RunVi
     } else {
         None
     };
+
     Some(RunView {
         status,
         output,

@@ -79,6 +79,7 @@ async fn read_rule(
         client.scaling_decisions(name, since),
         client.scaling_measurements(name, since)
     )?;
+
     Ok(RuleDetails {
         rule,
         decisions,

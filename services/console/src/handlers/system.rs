@@ -41,6 +41,7 @@ pub async fn show_changes(
     Query(asked): Query<PeriodQuery>,
 ) -> Result<(HeaderMap, Html), PageError> {
     let flow = reader.client.get_flow(true).await?;
+
     let pause = if flow.source == FlowOrigin::Process {
         PROCESS_PAUSE_MILLIS
     } else {
@@ -53,6 +54,7 @@ pub async fn show_changes(
             escape_header(&page::system::announce_flow(&flow)),
         ),
     ]);
+
     Ok((
         headers,
         page::system::render_live(&flow, asked.since.unwrap_or(page::system::LONGEST_PERIOD)),

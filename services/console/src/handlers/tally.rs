@@ -98,6 +98,7 @@ async fn read_rows(
                 &[ranking, &[("offset", &first), ("top", &top)]].concat(),
             )
             .await?;
+
         if let Some(ranking) = standings.tallies.get_mut(tally)
             && let Some(found) = ranking.rows.get(offset.min(NEIGHBORS))
         {
@@ -109,6 +110,7 @@ async fn read_rows(
         }
         number = usize::MAX;
     }
+
     if !key.is_empty() {
         let neighbors = NEIGHBORS.to_string();
         let mut query = [ranking, &[("neighbors", &neighbors)]].concat();
@@ -118,6 +120,7 @@ async fn read_rows(
             found => return found,
         }
     }
+
     let top = ROWS_PER_PAGE.to_string();
     loop {
         let offset = number
@@ -126,6 +129,7 @@ async fn read_rows(
             .to_string();
         let query = [ranking, &[("top", &top), ("offset", &offset)]].concat();
         let standings = client.standings(name, &query).await?;
+
         let last = standings
             .tallies
             .get(tally)

@@ -149,6 +149,7 @@ async fn read_newest_history(
     {
         return known;
     }
+
     let read = timeout(
         DETAILS_TIMEOUT,
         client.get_history(&task.id.to_string(), None, page::MAX_REVISIONS),
@@ -212,6 +213,7 @@ pub async fn show_changes(
     } else {
         reader.client.get_status(&id).await?
     };
+
     let headers = HeaderMap::from_iter([
         // Limits a page to about three updates per second.
         (
@@ -224,6 +226,7 @@ pub async fn show_changes(
             super::escape_header(&announce_task(&task)),
         ),
     ]);
+
     let details = read_details(&reader.client, &task, TaskDetails::default()).await;
     Ok((
         headers,
@@ -250,11 +253,13 @@ pub async fn show_manifests(
         reader.client.get_sources(&id, which.revision),
         reader.client.get_rendered(&id, which.revision)
     );
+
     // A delete has no source files, and a rejected revision is not rendered; the page says so.
     let sources = match (sources, &rendered) {
         (Err(error), Err(_)) => return Err(error.into()),
         (sources, _) => sources,
     };
+
     let shown = RevisionManifests {
         revision: which.revision.unwrap_or(task.desired_revision),
         sources: none_if_absent(sources)?.unwrap_or_default(),
@@ -275,6 +280,7 @@ pub async fn show_history(
     Query(asked): Query<TableQuery>,
 ) -> Result<Html, PageError> {
     let task = reader.client.get_whole_status(&id).await?;
+
     let first = task
         .revisions
         .chunks(page::HISTORY_PAGE_SIZE)
@@ -283,6 +289,7 @@ pub async fn show_history(
     let before = first
         .and_then(<[_]>::first)
         .map(|newest| newest.revision + 1);
+
     let history = reader
         .client
         .get_history(&task.id.to_string(), before, page::HISTORY_PAGE_SIZE)

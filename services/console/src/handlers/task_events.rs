@@ -54,6 +54,7 @@ pub async fn stream_changes(
     headers: HeaderMap,
 ) -> Result<Response, PageError> {
     let status = reader.client.get_status(&id).await?;
+
     let last = headers
         .get("last-event-id")
         .and_then(|v| v.to_str().ok()?.parse().ok());
@@ -71,6 +72,7 @@ pub async fn stream_changes(
         chosen,
         refresh_after: FIRST_REFRESH,
     };
+
     Ok(bootstrap::http::stream_events(
         stream,
         |mut stream| async move {

@@ -199,6 +199,7 @@ async fn read_form(
         let field_name = field.name().unwrap_or_default().to_owned();
         let file_name = field.file_name().unwrap_or_default().to_owned();
         let bytes = field.bytes().await.map_err(form_problem)?;
+
         // A browser sends an empty part if no file was selected.
         form.file_names
             .extend(Some(file_name.clone()).filter(|file_name| !file_name.is_empty()));
@@ -210,6 +211,7 @@ async fn read_form(
             Err(problem) => problems.push(*problem),
         }
     }
+
     if problems.is_empty() {
         Ok(chosen)
     } else {

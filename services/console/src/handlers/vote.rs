@@ -49,6 +49,7 @@ pub async fn show_page(
     if definition.audience.is_some() {
         return Ok(Redirect::to(&audience::vote_path(&definition.name)).into_response());
     }
+
     let own = OwnBallot::from_headers(&headers);
     if let Some((ballot, sent)) = own.as_ref().and_then(|ballot| Some((ballot, ballot.sent?))) {
         let state = find_outcome(&reader.client, &definition, ballot, sent).await;
@@ -65,10 +66,12 @@ pub async fn show_page(
             None => page::sent(&shown, reader.signed_in()).into_response(),
         });
     }
+
     if asked.changes.is_some() {
         // A new ballot was started in the meantime; the redirect makes the script reload the page.
         return Ok(Redirect::to(&format!("/standings/{}/vote", definition.name)).into_response());
     }
+
     let ballot = own.unwrap_or_else(OwnBallot::new);
     let cookie = ballot.cookie(&definition.name, service.secure_cookie);
     let choices = read_choices(&reader.client, &definition).await;
@@ -77,6 +80,7 @@ pub async fn show_page(
         choices,
         ..new_form(&contest, definition, ballot.id)
     };
+
     Ok((
         [(header::SET_COOKIE, cookie)],
         page::vote(&form, reader.signed_in()),
@@ -115,6 +119,7 @@ async fn find_outcome(
             None
         }
     };
+
     let age = Duration::try_from(Timestamp::now().duration_since(sent.at)).unwrap_or_default();
     match verdict.as_deref() {
         Some("counted") => BallotState::Counted,
@@ -188,6 +193,7 @@ pub async fn cast_ballot(
     if definition.audience.is_some() {
         return Ok(Redirect::to(&audience::vote_path(&definition.name)).into_response());
     }
+
     let answer = |ballot: &OwnBallot, path: &str| {
         let to = Redirect::to(&format!("/standings/{}/vote{path}", definition.name));
         (
@@ -202,10 +208,12 @@ pub async fn cast_ballot(
     if typed.contains_key(page::NEW_BALLOT) {
         return Ok(answer(&OwnBallot::new(), ""));
     }
+
     let own = OwnBallot::from_headers(&headers);
     let Some(id) = typed.remove("id").filter(|id| is_ballot_id(id)) else {
         return Ok(reject_missing_id(&contest, definition, typed, &reader, &service).await);
     };
+
     let is_repeat = match own.filter(|own| own.id == id) {
         Some(own) => own.sent.is_some(),
         // This browser's cookie names another ballot, or is missing.
@@ -214,6 +222,7 @@ pub async fn cast_ballot(
             Ok(Some(_))
         ),
     };
+
     let form = VoteForm {
         typed,
         ..new_form(&contest, definition.clone(), id)
@@ -278,6 +287,7 @@ async fn reject_missing_id(
         trouble,
         ..new_form(contest, definition, ballot.id)
     };
+
     let shown = show_form_again(form, StatusCode::UNPROCESSABLE_ENTITY, reader).await;
     ([(header::SET_COOKIE, cookie)], shown).into_response()
 }
@@ -294,12 +304,14 @@ fn ballot_json(form: &VoteForm) -> Vec<u8> {
         })?;
         Some(text.trim()).filter(|text| !text.is_empty())
     };
+
     let mut ballot: Map<String, Value> = Map::new();
     for field in &form.definition.fields {
         if let Some(text) = typed(&field.name) {
             ballot.insert(field.name.clone(), Value::from(text));
         }
     }
+
     ballot.insert("id".to_owned(), form.id.clone().into());
     ballot.extend(typed("voter").map(|voter| ("voter".to_owned(), voter.into())));
     Value::from(ballot).to_string().into_bytes()
@@ -351,6 +363,7 @@ async fn show_refusal(
         }
         error => return Err(error.into()),
     };
+
     Ok(show_form_again(form, status, reader).await)
 }
 

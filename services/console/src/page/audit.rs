@@ -32,6 +32,7 @@ pub fn audit(
         contest.map_or(&audit.contest, |contest| &contest.title)
     );
     let state = contest.map_or(ContestState::Open, |contest| contest.state);
+
     let content = html! {
         h1 { (title) }
         (section_links(&audit.contest, state, Section::Audit))
@@ -39,6 +40,7 @@ pub fn audit(
             (audit_live(audit, waiting, number, now))
         }
     };
+
     Frame {
         refresh: Some(REFRESH),
         ..Frame::new(&title, NavigationItem::Contests, signed_in)
@@ -88,6 +90,7 @@ fn render_unread(audit: &Audit) -> Html {
 
 fn render_totals(audit: &Audit, waiting: Option<u64>) -> Html {
     let totals = &audit.totals;
+
     html! {
         dl.facts {
             div { dt { "Accepted" } dd { (format_number(audit.accepted)) } }
@@ -138,6 +141,7 @@ fn render_producers(audit: &Audit, number: usize, now: Timestamp) -> Html {
     let mut producers: Vec<_> = audit.producers.iter().collect();
     // Those that still run come first, and keep their order.
     producers.sort_by_key(|producer| producer.settled);
+
     html! {
         @if audit.producers.is_empty() { p.soft { "No producer has sent a batch yet." } } @else {
             div.scroll tabindex="0" role="region" aria-labelledby="producers" #producer-table {

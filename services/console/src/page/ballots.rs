@@ -80,6 +80,7 @@ impl BallotLog {
 /// Renders the log page.
 pub fn ballots(log: &BallotLog, signed_in: Option<&Account>) -> Html {
     let name = &log.definition.name;
+
     let content = html! {
         h1 { "Ballots of " (log.definition.title) }
         (section_links(name, log.state, Section::Log))
@@ -93,6 +94,7 @@ pub fn ballots(log: &BallotLog, signed_in: Option<&Account>) -> Html {
             Ok(page) => (render_ballots(log, page)),
         }
     };
+
     Frame::new(
         &format!("Ballots of {}", log.definition.title),
         NavigationItem::Contests,
@@ -163,6 +165,7 @@ fn render_filter(log: &BallotLog, field: &BallotField) -> Html {
         .iter()
         .map(|v| (v.as_str(), v.as_str()))
         .collect::<Vec<_>>();
+
     html! {
         @if !values.is_empty() && field.max_choices.is_none() {
             div { label for={ "q-" (name) } { (title) } (render_select(name, &values, value)) }
@@ -274,6 +277,7 @@ fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Html {
         let is_removed = removed.is_some_and(|names| names.iter().any(|name| *name == field.name));
         html! { @if is_removed { i.soft { "removed" } } @else if let Some(value) = value { (format_value(field, value)) } }
     };
+
     let action = match text("verdict") {
         _ if !log.is_manageable => None,
         "counted" => Some("Strike…"),
@@ -281,6 +285,7 @@ fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Html {
         _ => None,
     };
     let cast = text("time").parse::<Timestamp>().ok();
+
     html! {
         tr role="row" {
             td role="cell" data-label="Cast" { @if let Some(at) = cast { time datetime=(at) { (format_exact(at)) } } }

@@ -62,11 +62,13 @@ pub fn contest(page: &ContestPage, version: &str, signed_in: Option<&Account>) -
             page.layout.query()
         )
     };
+
     let live = html! {
         div #live data-changes=(path("changes")) data-events=(path("events")) data-version=(version) {
             (contest_live(page))
         }
     };
+
     let refresh = (!standings.r#final).then_some(REFRESH);
     let frame = Frame::new(&standings.title, NavigationItem::Contests, signed_in);
     let frame = Frame {
@@ -92,9 +94,11 @@ pub fn announce_contest(page: &ContestPage) -> String {
         (false, ContestState::Closed) => "; closed",
         (false, ContestState::Withdrawn) => "; withdrawn",
     };
+
     if page.hides_standings() || standings.hidden {
         return format!("{}: the standings are hidden{state}", standings.title);
     }
+
     match find_leader(standings) {
         Some(Leader {
             name,

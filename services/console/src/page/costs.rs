@@ -33,6 +33,7 @@ pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&Accou
         report.to,
         utf8_percent_encode(tenant, NON_ALPHANUMERIC)
     );
+
     let content = html! {
         h1 { "Costs" @if !tenant.is_empty() { " of " (tenant) } }
         form.row method="get" action="/costs" {
@@ -56,6 +57,7 @@ pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&Accou
             }
         }
     };
+
     Frame::new("Costs", NavigationItem::Costs, signed_in).around(&content)
 }
 
@@ -83,6 +85,7 @@ fn render_table(report: &UsageReport) -> Html {
         let weigh = |row: &UsageRow| row.cost.unwrap_or(row.hours.cpu);
         rows.sort_by(|a, b| weigh(b).total_cmp(&weigh(a)));
     }
+
     html! {
         div.scroll tabindex="0" role="region" aria-label="Usage" {
             table #usage {

@@ -34,12 +34,14 @@ pub(super) fn render_dashboard(page: &ContestPage) -> Html {
         &PERIODS,
         page.period,
     );
+
     let mut cards = page
         .tallies()
         .filter(|tally| tally.choose_chart() != ChartKind::Figure)
         .peekable();
     let board = cards.next_if(|tally| tally.rules.name == page.standings.board);
     let render_card = |tally: TitledTally<'_>| render_tally(tally, &render_table_link(page, tally));
+
     html! {
         (figures::render_figures(page))
         @for tally in &page.standings.withheld { p.note { strong { (tally) } ": " (WITHHELD_REASON.replace('`', "")) } }

@@ -87,6 +87,7 @@ impl<'a> Frame<'a> {
 
     fn render_header(&self) -> Html {
         let current = |place| (self.place == place).then_some("page");
+
         html! {
             header.site {
                 div {

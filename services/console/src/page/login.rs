@@ -38,6 +38,7 @@ pub fn render_login(page: &LoginPage) -> Html {
         token_problem,
         provider_problem,
     } = page;
+
     let content = html! {
         h1 { "Sign in" }
         @if !provider_problem.is_empty() { p.bad role="alert" #provider-why { (render_message(&format_sentence(provider_problem))) } }
@@ -61,6 +62,7 @@ pub fn render_login(page: &LoginPage) -> Html {
             div { button.primary[provider.is_none()] type="submit" { "Sign in" } }
         }
     };
+
     Frame::new("Sign in", NavigationItem::Elsewhere, None).around(&content)
 }
 
@@ -76,6 +78,7 @@ pub fn render_tenant_choice(session: &Session, next: &str) -> Html {
             }
         }
     };
+
     Frame::new(
         "Choose a tenant",
         NavigationItem::Elsewhere,

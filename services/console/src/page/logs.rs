@@ -50,6 +50,7 @@ fn render_choice(task: &TaskStatus, chosen: &str) -> Html {
         .map(|status| &status.object)
         .filter(|object| has_pods(&object.kind));
     let names: Vec<_> = objects.map(ToString::to_string).collect();
+
     html! {
         form.row method="get" {
             div {

@@ -59,9 +59,11 @@ pub fn manifests(
         .iter()
         .map(|object| manifests::to_yaml(&object.manifest))
         .collect();
+
     let source_pages = split_into_pages(sources.iter().map(|file| file.content.as_str()));
     let object_pages = split_into_pages(yaml.iter().map(String::as_str));
     let page = TablePage::new(number, 1, source_pages.len().max(object_pages.len()));
+
     let content = html! {
         p { a href={ "/tasks/" (task.id) } { "← Task " (task.name) } }
         h1 { "Manifests of " (task.name) ", revision " (revision) }
@@ -85,6 +87,7 @@ pub fn manifests(
         }
         (page.render_links("manifests", |number| format!("/tasks/{}/manifests?revision={revision}&page={number}", task.id)))
     };
+
     Frame::new(
         &format!("Manifests of {}", task.name),
         NavigationItem::Tasks,
@@ -118,6 +121,7 @@ fn split_into_pages<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<Vec<TextPar
                 text,
                 is_continued: number > 0,
             };
+
             match pages.last_mut() {
                 Some(page) if number == 0 && text.len() <= room => page.push(part),
                 _ => {

@@ -59,9 +59,11 @@ impl<'a> MedalTable<'a> {
         {
             return None;
         }
+
         let field = &tally.definition.fields[fields[part]];
         let mut columns = field.list_few_values()?;
         columns.extend(field.optional.then(String::new));
+
         let mut rows: BTreeMap<&str, Vec<Option<i64>>> = BTreeMap::new();
         for row in &ranking.rows {
             let position = columns
@@ -72,6 +74,7 @@ impl<'a> MedalTable<'a> {
                 .or_insert_with(|| vec![empty; columns.len()]);
             values[position] = row.value.as_ref().map(|value| value.units);
         }
+
         let mut rows: Vec<_> = rows
             .into_iter()
             .map(|(name, values)| MedalRow {
@@ -82,6 +85,7 @@ impl<'a> MedalTable<'a> {
             .collect();
         // Equal rows stay ordered by name.
         rows.sort_by_key(|row| (row.name.is_empty(), std::cmp::Reverse(row.total)));
+
         let decimals = ranking
             .rows
             .iter()

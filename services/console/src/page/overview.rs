@@ -167,6 +167,7 @@ fn render_section<T>(
             html! { p.bad { "Not responding. Nothing is lost; this page tries again." } }
         }
     };
+
     html! {
         section.part aria-labelledby={ "part-" (id) } data-key=(id) {
             h2 #{ "part-" (id) } { a href=(path) { (title) } }
@@ -200,6 +201,7 @@ fn render_contest(
 ) -> Html {
     let standings = standings.as_ref().ok();
     let counted = standings.map(|standings| standings.totals.counted);
+
     let board = definition.as_ref().zip(
         standings
             .filter(|standings| !standings.hidden && standings.has_ballots_for(&standings.board)),
@@ -212,6 +214,7 @@ fn render_contest(
             ranking: standings.tallies.get(&rules.name)?,
         })
     });
+
     html! {
         figure.chart data-key=(contest.name) {
             figcaption {
@@ -252,6 +255,7 @@ fn render_scaling(scaling: &ScalingSteps, is_simulated: bool, now: Timestamp) ->
             },
             Some(_) => {}
         }
+
         ul.lines {
             @for rule in scaling.rules.iter().filter(|rule| is_stuck(rule)) {
                 li { a href=(rule_path(&rule.name)) { (rule.name) } " " (condition_badge(rule)) }
@@ -264,6 +268,7 @@ fn render_scaling(scaling: &ScalingSteps, is_simulated: bool, now: Timestamp) ->
                 }
             }
         }
+
         @if let Some(steps) = &scaling.steps {
             @if !steps.is_empty() && steps.len() < scaling.rules.len() {
                 p.hint { "The latest steps of " (steps.len()) " of " (format_count(scaling.rules.len(), "rule")) "." }

@@ -43,6 +43,7 @@ pub(super) fn render_reason(task: &TaskStatus, pods: &[ObjectPods]) -> Html {
             .as_ref()
             .map_or("", |explanation| explanation.text.as_str()),
     );
+
     html! {
         @if let Some(Explanation { text, detail, is_problem }) = explanation {
             p.reason.bad[is_problem].busy[!is_problem] #reason {
@@ -71,6 +72,7 @@ fn render_notices(task: &TaskStatus, explanation: &str) -> Html {
     let unexplained: Vec<_> = noticed
         .filter(|status| !explanation.starts_with(&format!("{} ", status.object)))
         .collect();
+
     let problems = task
         .revisions
         .iter()
@@ -80,6 +82,7 @@ fn render_notices(task: &TaskStatus, explanation: &str) -> Html {
         .filter(|problem| problem.code == "claim_deleted")
         .map(|problem| problem.object.as_str())
         .collect();
+
     html! {
         @for status in unexplained.iter().take(MAX_OBJECT_NOTICES) {
             @let is_problem = status.health == Health::Degraded;
@@ -135,6 +138,7 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
     {
         return Some(explanation);
     }
+
     let unhealthy = || {
         task.objects
             .iter()
@@ -150,6 +154,7 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
             worst
         }
     })?;
+
     let copy = task
         .trial_step
         .and_then(|step| unhealthy().find(|object| object.reason == step.as_str()));
@@ -163,6 +168,7 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
             is_problem: false,
         });
     }
+
     let state = match severity(worst) {
         Severity::Degraded => "is not healthy",
         Severity::Stuck => "is not ready",
@@ -175,6 +181,7 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
             format_phrase(others, "more object is", "more objects are")
         ),
     };
+
     let (cause, detail) = explain_object(worst, pods);
     let text = format!("{} {state}{cause}{more}", worst.object);
     Some(Explanation {
@@ -196,6 +203,7 @@ fn explain_revision(
         State::RollbackBlocked => "cannot delete all objects",
         _ => return None,
     };
+
     let error = revision
         .problems
         .iter()
@@ -207,6 +215,7 @@ fn explain_revision(
             is_problem: true,
         });
     }
+
     let object = if error.object.is_empty() {
         String::new()
     } else {
@@ -225,6 +234,7 @@ fn explain_revision(
         Some(PodCause { plain, message }) => (plain, Some(message)),
         None => (error.message.clone(), None),
     };
+
     let text = match task.describe_automatic_revert() {
         Some(reverted) => {
             format!(
@@ -259,6 +269,7 @@ fn find_cause(status: &ObjectStatus, pods: &[ObjectPods]) -> Option<PodCause> {
     if status.health == Health::Healthy {
         return None;
     }
+
     let cause = |reason: &str, message: &str| {
         let failure =
             PodFailure::classify(reason, message).filter(|failure| failure.is_failure())?;
@@ -267,6 +278,7 @@ fn find_cause(status: &ObjectStatus, pods: &[ObjectPods]) -> Option<PodCause> {
             message: message.to_owned(),
         })
     };
+
     // In older records, a missed deadline replaces the reason of the object, but not that of its pods.
     let pods = pods
         .iter()

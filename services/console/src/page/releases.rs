@@ -87,6 +87,7 @@ fn build_url(path: &str, selection: &BoardSelection, number: usize) -> String {
             .then(|| format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)))
     };
     let flag = |key: &str, set: bool| set.then(|| format!("{key}=true"));
+
     let BoardSelection {
         environments,
         search,
@@ -100,6 +101,7 @@ fn build_url(path: &str, selection: &BoardSelection, number: usize) -> String {
         flag("drift", *drift),
         (number > 0).then(|| format!("page={number}")),
     ];
+
     let query = query.into_iter().flatten().collect::<Vec<_>>().join("&");
     if query.is_empty() {
         path.to_owned()
@@ -132,6 +134,7 @@ fn render_filter(page: &BoardPage) -> Html {
         problems,
         drift,
     } = &page.selection;
+
     html! {
         form.row method="get" action=(PATH) role="search" aria-label="Versions" {
             div.whole {
@@ -177,6 +180,7 @@ fn count_problems(board: &VersionBoard) -> usize {
 pub fn releases_live(page: &BoardPage) -> Html {
     let all = page.board.services.len();
     let problems = count_problems(&page.board);
+
     html! {
         @if all == 0 { (render_empty(page)) } @else {
             p #summary {
@@ -214,6 +218,7 @@ fn render_empty(page: &BoardPage) -> Html {
 // The roles keep the table a table for screen readers on phones, where CSS shows each row as a card.
 fn render_table(page: &BoardPage) -> Html {
     let environments = &page.board.environments;
+
     html! {
         div.scroll tabindex="0" role="region" aria-label="Versions" #versions {
             table.versions role="table" {

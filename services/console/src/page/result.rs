@@ -51,6 +51,7 @@ fn render_preview(task: &TaskStatus, preview: &ResultPreview) -> Html {
     } else {
         &preview.name
     };
+
     html! {
         p { a href=(path) { (name) } @if let Some(bytes) = preview.bytes { " " span.soft { (format_bytes(bytes)) } } }
         @match &preview.content {

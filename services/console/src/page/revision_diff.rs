@@ -115,6 +115,7 @@ fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject> {
     let differing = names
         .into_iter()
         .filter(|name| old.get(*name) != new.get(*name));
+
     let mut room = PageRoom {
         lines: MAX_LINES,
         bytes: MAX_BYTES,
@@ -128,11 +129,13 @@ fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject> {
             (_, None) => "removed",
             _ => "changed",
         };
+
         let text = |side: Option<&String>| side.cloned().unwrap_or_default();
         let all = compare_texts(&text(before), &text(after), deadline);
         let number = all.len();
         let lines: Vec<_> = all.into_iter().take_while(|line| room.take(line)).collect();
         let left_out = number - lines.len();
+
         objects.push(DifferingObject {
             name: name.clone(),
             change,
@@ -185,6 +188,7 @@ fn format_objects(rendered: &Rendered) -> BTreeMap<String, String> {
             format!("{kind}/{name} in {namespace}")
         }
     };
+
     rendered
         .objects
         .iter()

@@ -81,6 +81,7 @@ fn render_comparison_form(task: &TaskStatus) -> Html {
     let (Some(to), Some(from)) = (comparable.next(), comparable.next()) else {
         return html! {};
     };
+
     html! {
         form.row method="get" action={ "/tasks/" (task.id) "/diff" } data-key="compare" {
             @for (name, label, revision) in [("from", "From revision", from), ("to", "To revision", to)] {

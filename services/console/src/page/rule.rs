@@ -91,6 +91,7 @@ pub fn rule_live(details: &RuleDetails) -> Html {
 
 fn render_facts(rule: &RuleStatus) -> Html {
     let last = rule.last_decision.as_ref();
+
     html! {
         dl.facts {
             div { dt { "State" } dd { (condition_badge(rule)) } }
@@ -115,6 +116,7 @@ fn render_facts(rule: &RuleStatus) -> Html {
                 }
             }
         }
+
         @if rule.pause.is_some() || rule.manual.is_some() {
             form.row method="post" action={ (rule_path(&rule.name)) "/resume" } data-needs="scaling" data-key="resume" {
                 button.primary type="submit" { "Resume" }
@@ -136,12 +138,14 @@ fn render_decisions(details: &RuleDetails) -> Html {
     if details.decisions.is_empty() {
         return html! { p.soft { "No decisions in this period." } };
     }
+
     let page = TablePage::new(details.page, PAGE_SIZE, details.decisions.len());
     let path = format!(
         "{}?since={}",
         rule_path(&details.rule.name),
         details.period.as_str()
     );
+
     html! {
         div.scroll tabindex="0" role="region" aria-labelledby="decisions" #decision-table {
             table.cards role="table" {
@@ -186,6 +190,7 @@ fn render_pause_form(rule: &RuleStatus, path: &str, signed_in: Option<&Account>)
         @if signed_in.is_some() && !rule.name.contains('/') {
             p.hint { "This rule belongs to the administrator. Only administrators can pause or resume it." }
         }
+
         form.row method="post" action={ (path) "/pause" } {
             div.whole {
                 label for="hours" { "Keep the number of replicas" }

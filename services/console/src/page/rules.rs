@@ -54,6 +54,7 @@ pub fn rules(
 /// Renders the live part of the page.
 pub fn rules_live(all: &ScalingOverview, number: usize, now: Timestamp) -> Html {
     let page = TablePage::new(number, PAGE_SIZE, all.rules.len());
+
     html! {
         @if all.rules.is_empty() {
             div.note {

@@ -140,6 +140,7 @@ pub(super) fn render_local_runs(runs: &[ListedRun], now: Timestamp) -> Html {
 pub fn run_live(view: &RunView) -> Html {
     let status = &view.status;
     let has_result = status.phase.has_ended() && (status.done > 0 || status.joined);
+
     html! {
         section #work aria-label="Progress" {
             p { code { (status.command) } }
@@ -155,6 +156,7 @@ pub fn run_live(view: &RunView) -> Html {
                 @for advice in &cost.advice { p.hint { (advice) } }
             }
         }
+
         @if !status.running.is_empty() { (render_running(view)) }
         @if !status.failures.is_empty() || !status.conflicts.is_empty() { (render_failures(view)) }
         @if has_result { (render_result(view)) }
@@ -211,6 +213,7 @@ fn render_failures(view: &RunView) -> Html {
         "--join" => Some(format!("{}/log?piece=join", view.base)),
         _ => Some(format!("{}/log?piece=%23{}", view.base, failed.index)),
     };
+
     html! {
         section #failures {
             h2 { "Failures" }
@@ -235,6 +238,7 @@ fn render_failures(view: &RunView) -> Html {
 fn render_result(view: &RunView) -> Html {
     let status = &view.status;
     let is_single = view.list_pictures(MAX_PICTURE_BYTES).count() == 1;
+
     html! {
         section #result {
             h2 { (if status.phase == Phase::Done { "Result" } else { "Outputs of the successful pieces" }) }

@@ -115,6 +115,7 @@ pub fn render_run_form(form: &RunForm, signed_in: Option<&Account>) -> Html {
     let title = last.map_or("Run a computation".to_owned(), |last| {
         format!("Run {} again", last.computation.name)
     });
+
     let content = html! {
         h1 { (title) }
         p {
@@ -141,6 +142,7 @@ pub fn render_run_form(form: &RunForm, signed_in: Option<&Account>) -> Html {
             (render_buttons(form))
         }
     };
+
     Frame::new(&title, NavigationItem::Tasks, signed_in).around(&content)
 }
 
@@ -217,6 +219,7 @@ fn render_text(form: &RunForm, input: &TextInput) -> Html {
     } else {
         *hint
     };
+
     html! {
         div {
             label for=(name) { (label) }

@@ -75,6 +75,7 @@ fn render_ranking(
         ""
     };
     let url = |number: usize| format!("{path}?page={number}{view}{period}");
+
     let page = TablePage::new(ranking.offset / ROWS_PER_PAGE, ROWS_PER_PAGE, ranking.total);
     let part = if ranking.found.is_some() {
         None
@@ -86,6 +87,7 @@ fn render_ranking(
         .chain(part)
         .filter(|text| !text.is_empty())
         .collect();
+
     html! {
         (tally.render_warnings())
         @if !ranking.by.is_empty() {
@@ -107,6 +109,7 @@ fn render_ranking(
                 button type="submit" { "Go" }
             }
         }
+
         @match ranking.found {
             Some(found) => p #found role="status" {
                 @if let Some(place) = found.rank { strong { "Place " (format_number(place)) } " of " (format_number(ranking.total as u64)) ". " }
@@ -116,6 +119,7 @@ fn render_ranking(
             None if !key.is_empty() => p #found .bad role="alert" { "This ranking has no row " bdi { (row_label(key)) } "." },
             None => {},
         }
+
         @if ranking.found.is_none() && let Some(medals) = MedalTable::find(tally) {
             (medals.render())
             h2 { "Ranking" }

@@ -72,12 +72,14 @@ pub fn task(
     let path = |what| format!("/tasks/{}/{what}?{}{run}after=", task.id, chosen.query());
     // Events follow the versions of the task, not the progress of a run.
     let events = details.run.is_none().then(|| path("events"));
+
     let content = html! {
         h1 { (task.name) }
         div #live data-changes=(path("changes")) data-events=[events] data-version=(task.version) {
             (task_live(task, details, chosen, now))
         }
     };
+
     let refresh = (!task.state.is_final()).then_some(REFRESH);
     Frame {
         refresh,
@@ -90,6 +92,7 @@ pub fn task(
 /// script recognizes each link by its `data-key`. Without it, the focus could move to another link when one appears.
 fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Html {
     let path = |what| format!("/tasks/{}/{what}", task.id);
+
     html! {
         nav.actions aria-label="This task" data-key="actions" {
             a.button href=(path("manifests")) data-key="manifests" { "Manifests" }
@@ -195,6 +198,7 @@ fn render_kept(task: &TaskStatus) -> Html {
 
 fn render_details(task: &TaskStatus, details: &TaskDetails, now: Timestamp) -> Html {
     let follows = details.follows.as_ref();
+
     html! {
         dl.facts {
             div { dt { "State" } dd { (render_task_state(task.state)) } }

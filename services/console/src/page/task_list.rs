@@ -143,6 +143,7 @@ fn render_empty(list: &TaskList) -> Html {
 pub(super) fn render_table(tasks: &[&TaskStatus], caption: &str, now: Timestamp) -> Html {
     let problems: Vec<_> = tasks.iter().map(|task| summarize_problem(task)).collect();
     let has_problems = problems.iter().any(Option::is_some);
+
     html! {
         div.scroll tabindex="0" role="region" aria-label="List of tasks" #tasks {
             table.cards role="table" {
@@ -177,6 +178,7 @@ fn render_cells(task: &TaskStatus, now: Timestamp) -> Html {
         .iter()
         .filter(|o| o.health == Health::Healthy)
         .count();
+
     html! {
         th scope="row" role="rowheader" {
             a href={ "/tasks/" (task.id) } { (task.name) }

@@ -69,6 +69,7 @@ fn list_times(revision: &RevisionStatus) -> [(&'static str, ServiceTime); 4] {
             .iter()
             .find(|step| step.state != State::Superseded && events.contains(&step.event.as_str()))
     };
+
     let first = find(&["task.submitted", "task.rollback_requested"]);
     let checked = find(&["task.validated", "task.rejected"]).map(|step| step.time);
     let last = find(&[
@@ -77,6 +78,7 @@ fn list_times(revision: &RevisionStatus) -> [(&'static str, ServiceTime); 4] {
         "task.failed",
         "task.rolled_back",
     ]);
+
     let sent = first.map(|step| step.stamps.published.unwrap_or(step.time));
     let is_deletion = revision.command == CommandKind::Delete;
     let is_past_manager = is_deletion
@@ -85,12 +87,14 @@ fn list_times(revision: &RevisionStatus) -> [(&'static str, ServiceTime); 4] {
         || find(&["task.apply_started"]).is_some();
     // The records do not say when a revision was checked. A fact that was computed from them has the command's time.
     let checked = checked.filter(|time| first.is_none_or(|first| first.time != *time));
+
     let since = |start: Option<Timestamp>| start.map_or(ServiceTime::Unknown, ServiceTime::Since);
     let manager = match (is_deletion, is_past_manager) {
         (true, _) => ServiceTime::Skipped,
         (false, true) => ServiceTime::between(sent, checked),
         (false, false) => since(sent),
     };
+
     let applier_start = if is_deletion { sent } else { checked };
     let applier = match last {
         Some(last) if last.state == State::Rejected => ServiceTime::Skipped,
@@ -98,6 +102,7 @@ fn list_times(revision: &RevisionStatus) -> [(&'static str, ServiceTime); 4] {
         None if is_past_manager => since(applier_start),
         None => ServiceTime::NotYet,
     };
+
     [
         (
             "entrypoint",

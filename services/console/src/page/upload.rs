@@ -45,6 +45,7 @@ pub fn upload(form: &UploadForm, signed_in: Option<&Account>) -> Html {
         ),
         None => ("Deploy manifests".to_owned(), "/upload".to_owned()),
     };
+
     let content = html! {
         h1 { (title) }
         @if let (Some((id, _)), Some(seen), Some(latest)) = (&form.replaces, form.outdated, form.latest) {
@@ -64,6 +65,7 @@ pub fn upload(form: &UploadForm, signed_in: Option<&Account>) -> Html {
             div { button.primary type="submit" { "Deploy" } }
         }
     };
+
     Frame::new(&title, NavigationItem::Upload, signed_in).around(&content)
 }
 
@@ -79,6 +81,7 @@ fn render_fields(form: &UploadForm) -> Html {
                     pattern="[a-z]([a-z0-9\\-]*[a-z0-9])?" aria-describedby="name-hint";
             }
         }
+
         div {
             label for="files" { "Files" }
             p.hint #files-hint {
@@ -87,6 +90,7 @@ fn render_fields(form: &UploadForm) -> Html {
             }
             input #files type="file" name="files" multiple accept=".yaml,.yml,.json" aria-describedby="files-hint";
         }
+
         div {
             label for="text" { "Or paste a manifest" }
             @if form.replaces.is_some() {
@@ -98,6 +102,7 @@ fn render_fields(form: &UploadForm) -> Html {
             textarea #text name="text" spellcheck="false" autocomplete="off"
                 aria-describedby=[form.replaces.is_some().then_some("text-hint")] { (form.text) }
         }
+
         (render_file_options(&form.options))
         (render_options(&form.options, form.replaces.is_some()))
     }

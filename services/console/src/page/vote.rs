@@ -82,6 +82,7 @@ fn page_title(definition: &Definition) -> String {
 /// Renders the page with the form.
 pub fn vote(form: &VoteForm, signed_in: Option<&Account>) -> Html {
     let title = page_title(&form.definition);
+
     let content = html! {
         h1 { (title) }
         (section_links(&form.definition.name, form.state, Section::Vote))
@@ -102,6 +103,7 @@ pub fn vote(form: &VoteForm, signed_in: Option<&Account>) -> Html {
             ContestState::Withdrawn => div.note { p { "This contest accepts no ballots: it was withdrawn, or its file is not in the folder of contests." } },
         }
     };
+
     Frame {
         more_styles: Some(&CONTEST_STYLES),
         ..Frame::new(&title, NavigationItem::Contests, signed_in)
@@ -188,6 +190,7 @@ fn render_voter(form: &VoteForm) -> Html {
         hint.push_str(" The public log does not show it.");
     }
     let hint = hint.trim();
+
     let typed = form.typed.get("voter").map_or("", String::as_str);
     let invalid = form.faults_of("voter").next().map(|_| "true");
     let input = html! {

@@ -54,6 +54,7 @@ pub async fn show_sheet(
             return show_with_problems(&reader, &name, &headers, &uri, &problems).await;
         }
     };
+
     let contest = reader.client.contest(&name).await?;
     let codes = reader.client.get_codes(&name, from, count).await?;
     let base_url = audience::find_base_url(
@@ -66,6 +67,7 @@ pub async fn show_sheet(
         codes,
         base_url,
     };
+
     let texts = audience::Texts::for_request(&headers);
     // Hundreds of QR codes would delay the votes that share this thread in `marea up`.
     let rendered = tokio::task::spawn_blocking(move || {
@@ -88,12 +90,14 @@ pub async fn send_codes(
             return show_with_problems(&reader, &name, &headers, &uri, &problems).await;
         }
     };
+
     let codes = reader.client.get_codes(&name, from, count).await?;
     let base_url = audience::find_base_url(
         codes.public_url.as_deref().unwrap_or_default(),
         &headers,
         &uri,
     );
+
     let table = audience::format_codes("url", &base_url, &name, codes.from, &codes.codes);
     Ok(send_table(&format!("{name}-codes-{from}"), &table))
 }

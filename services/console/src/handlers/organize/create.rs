@@ -55,6 +55,7 @@ pub async fn show_preview(
             let answers = &Answers::default();
             let texts = Texts::for_request(&headers);
             let notice = Some(Notice::Preview);
+
             let preview = if has_sheet(definition) {
                 Sheet {
                     definition,
@@ -86,11 +87,13 @@ pub async fn create_contest(reader: PageReader, Form(form): Form<NewContestForm>
             return show_form_again(&form, StatusCode::UNPROCESSABLE_ENTITY, &problems, &reader);
         }
     };
+
     let names = if form.name.trim().is_empty() {
         list_variants(&definition.name)
     } else {
         vec![definition.name]
     };
+
     match Box::pin(store_contest(
         &reader.client,
         &answers,
@@ -123,12 +126,14 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
     if title.is_empty() {
         problems.push(Problem::error("missing", "enter a question").at("title"));
     }
+
     // The form hides the choices for this template.
     let is_open = form.template == Template::OpenAnswer;
     let choices = if is_open { vec![] } else { choices };
     if choices.is_empty() && !is_open {
         problems.push(Problem::error("missing", "enter the choices, one per line").at("choices"));
     }
+
     let mut max_choices = None;
     if matches!(form.template, Template::SeveralChoices | Template::Ranked)
         && !form.max_choices.trim().is_empty()
@@ -144,6 +149,7 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
             }
         }
     }
+
     let name = if form.name.trim().is_empty() {
         derive_name(&title)
     } else {
@@ -159,6 +165,7 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
     } else {
         Some(form.voters)
     };
+
     let mut judges = None;
     if template == Template::Judges
         && voters != Some(VoterProof::Anyone)
@@ -169,6 +176,7 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
             Err(message) => problems.push(Problem::error("out_of_range", message).at("judges")),
         }
     }
+
     let drop_extremes =
         form.drop_extremes && matches!(template, Template::Judges | Template::Stars);
     let answers = TemplateAnswers {
@@ -185,6 +193,7 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
         readers: vec![],
         is_first_edition: false,
     };
+
     match answers.to_definition(&name) {
         Ok(definition) if problems.is_empty() => Ok((answers, definition)),
         Ok(_) => Err(problems),
@@ -206,6 +215,7 @@ async fn store_contest(
         must_be_new: true,
         ..PutContestOptions::default()
     };
+
     for name in names {
         match client
             .put_contest(&name, ContestSource::Template(answers), options)
@@ -219,6 +229,7 @@ async fn store_contest(
                 }
             }
         }
+
         if !opens_at_once {
             change_gate(client, &name, true, Some(Timestamp::now() + POSTPONEMENT)).await?;
         }
@@ -240,11 +251,13 @@ async fn is_repeat(
     let Some(contest) = find_stored(client, &wanted).await else {
         return false;
     };
+
     let is_fresh = contest.state == ContestState::Open
         || (contest.state == ContestState::Upcoming && !opens_at_once);
     if !is_fresh {
         return false;
     }
+
     client
         .standings(name, &[("top", "1")])
         .await

@@ -35,6 +35,7 @@ pub async fn show_form(reader: PageReader) -> Result<Html, PageError> {
 pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
     let mut form = ContestFileForm::default();
     let read = read_form(multipart, &mut form).await;
+
     let (status, problems) = match read.and_then(|()| Definition::parse(&form.text)) {
         Err(problems) => (StatusCode::UNPROCESSABLE_ENTITY, problems),
         Ok(definition) => {
@@ -79,6 +80,7 @@ pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
             }
         }
     };
+
     (
         status,
         organize::render_file_form(&form, &problems, reader.signed_in()),
@@ -94,6 +96,7 @@ async fn read_form(
     let unreadable = |error: MultipartError| vec![Problem::error("unreadable", error.body_text())];
     let mut chosen = None;
     let mut problems = Vec::new();
+
     while let Some(part) = multipart.next_field().await.map_err(unreadable)? {
         let name = part.name().unwrap_or_default().to_owned();
         let file_name = part.file_name().unwrap_or_default().to_owned();
@@ -107,12 +110,14 @@ async fn read_form(
             _ => {}
         }
     }
+
     if let Some(text) = chosen {
         form.text = text;
     }
     if problems.is_empty() && form.text.trim().is_empty() {
         problems.push(Problem::error("empty", "choose a file or paste its text"));
     }
+
     if problems.is_empty() {
         Ok(())
     } else {

@@ -63,6 +63,7 @@ pub(super) async fn show_with_problems(
         suggest_copy_name(&reader.client, name)
     );
     let managed = managed?;
+
     let base_url = audience::find_base_url(
         managed.contest.public_url().unwrap_or_default(),
         headers,
@@ -73,6 +74,7 @@ pub(super) async fn show_with_problems(
     } else {
         StatusCode::UNPROCESSABLE_ENTITY
     };
+
     Ok((
         status,
         organize::render_manage_page(
@@ -104,6 +106,7 @@ async fn read_contest(client: &Client, name: &str) -> Result<ManagedContest, Err
     } else {
         1
     };
+
     // A contest can be closed even if its standings cannot be read.
     let standings = client
         .standings(name, &[("top", &top.to_string())])
@@ -114,6 +117,7 @@ async fn read_contest(client: &Client, name: &str) -> Result<ManagedContest, Err
     } else {
         None
     };
+
     Ok(ManagedContest {
         gate: contest.gate(),
         contest,
@@ -218,6 +222,7 @@ pub(super) async fn wait_for_gate(
             tokio::time::sleep(GATE_PAUSE).await;
         }
     };
+
     if tokio::time::timeout(GATE_TIMEOUT, Box::pin(wait))
         .await
         .is_err()

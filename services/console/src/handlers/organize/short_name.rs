@@ -21,6 +21,7 @@ pub fn derive_name(question: &str) -> String {
         .nfd()
         .filter(|letter| !is_combining_mark(*letter))
         .collect();
+
     let mut name = String::new();
     for word in letters
         .split(|letter: char| !letter.is_ascii_alphanumeric())
@@ -34,6 +35,7 @@ pub fn derive_name(question: &str) -> String {
         }
         name.push_str(&word[..word.len().min(MAX_LENGTH)]);
     }
+
     if name.is_empty() {
         FALLBACK.to_owned()
     } else {

@@ -34,9 +34,11 @@ pub async fn show_form(
     Query(asked): Query<StrikeCommand>,
 ) -> Result<Response, PageError> {
     reader.require(Permission::Contests)?;
+
     let (contest, definition) = reader.client.contest_defined(&name).await?;
     let gate = contest.gate();
     let is_shown = has_shown_result(&definition, &gate, contest.state);
+
     if !asked.concerns_judge(&definition) {
         let state = reader.client.find_strike_state(&name, &asked).await?;
         let ballots = find_ballots(&reader.client, &definition, &asked).await?;
@@ -54,6 +56,7 @@ pub async fn show_form(
         )
         .into_response());
     }
+
     let jury = reader.client.jury(&name).await?;
     Ok(
         match jury
@@ -109,6 +112,7 @@ pub async fn apply_strike(
     } else {
         Some(reader.client.find_strike_state(&name, &command).await?)
     };
+
     if !is_confirmed && has_shown_result(&definition, &contest.gate(), contest.state) {
         return Ok(organize::confirm_ballots(
             &definition,
@@ -122,10 +126,12 @@ pub async fn apply_strike(
         )
         .into_response());
     }
+
     let Some(state) = state else {
         reader.client.strike_judge(&name, &command).await?;
         return Ok(Redirect::to(&manage_path(&name)).into_response());
     };
+
     reader.client.strike_ballots(&name, &command, state).await?;
     let (key, value) = command
         .ballot

@@ -135,6 +135,7 @@ pub async fn change_text(
         )
             .into_response());
     }
+
     Ok(
         Redirect::to(&(manage_path(&name) + if asked.to == "manage" { "" } else { "/texts" }))
             .into_response(),

@@ -138,6 +138,7 @@ impl OlderTasks {
         let key = (tenant.clone(), state);
         let mut searches = self.0.lock().await;
         searches.retain(|_, search| search.is_usable(MAX_AGE));
+
         let known = searches
             .get(&key)
             .filter(|search| search.is_usable(max_age));
@@ -150,6 +151,7 @@ impl OlderTasks {
                 tasks
             }
         };
+
         drop(searches);
         tasks.await
     }

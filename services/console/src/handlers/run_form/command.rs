@@ -86,6 +86,7 @@ fn list_texts(task: &str, latest: Revision, run: &CommandRun) -> Vec<(&'static s
         ("time_limit", &run.options.time_limit),
         ("piece_time_limit", &run.options.piece_time_limit),
     ];
+
     let number = |number: u16| {
         if number == 0 {
             String::new()
@@ -93,6 +94,7 @@ fn list_texts(task: &str, latest: Revision, run: &CommandRun) -> Vec<(&'static s
             number.to_string()
         }
     };
+
     let mut texts = vec![
         ("task", task.to_owned()),
         ("revision", latest.to_string()),
@@ -137,6 +139,7 @@ pub async fn run_command(
         ..RunForm::default()
     };
     let files = read_parts(multipart, &mut form, MAX_BODY_BYTES).await;
+
     let (status, problems) = match files.and_then(|files| Ok((read_run(&form)?, files))) {
         Err(problems) => (StatusCode::UNPROCESSABLE_ENTITY, problems),
         Ok((run, files)) => match Box::pin(send_run(&reader.client, &form, run, files)).await {
@@ -147,6 +150,7 @@ pub async fn run_command(
             }
         },
     };
+
     (
         status,
         page::render_command_form(&RunForm { problems, ..form }, reader.signed_in()),
@@ -182,6 +186,7 @@ async fn send_run(
     if !files.is_empty() {
         run.options.upload = None;
     }
+
     let task = Some(form.text("task")).filter(|task| !task.is_empty());
     if let Some(last) = match task {
         Some(task) => read_last_run(client, task, form.latest()).await?,
@@ -189,6 +194,7 @@ async fn send_run(
     } {
         run = keep_other_fields(run, last, !files.is_empty());
     }
+
     let client = prepare_run(client, form, &(&run, &files));
     let sent = SentRun {
         run: &run,
@@ -228,6 +234,7 @@ fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> Com
         options: last,
         ..
     } = last;
+
     let mut run = RunOptions {
         join: form.join,
         upload: form.upload,
@@ -244,6 +251,7 @@ fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> Com
         keep_results: false,
         ..last.clone()
     };
+
     if has_files || (&form.range, &form.split) != (&last.range, &last.split) {
         run.null = last.null && !has_files && form.range.is_none();
         run.range = form.range;
@@ -254,6 +262,7 @@ fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> Com
         run.chunk_group = None;
         run.heading = false;
     }
+
     // An unchanged command keeps its stored form, or all pieces would run again.
     if form.shell != Some(last_command) {
         run.shell = form.shell;
@@ -261,6 +270,7 @@ fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> Com
         run.commands = false;
         run.call = None;
     }
+
     CommandRun {
         name,
         image,
@@ -273,6 +283,7 @@ fn read_run(form: &RunForm) -> Result<CommandRun, Vec<Problem>> {
     let mut problems = vec![];
     let text = |name| form.text(name).trim().to_owned();
     let optional = |name| Some(text(name)).filter(|text| !text.is_empty());
+
     let name = accept_value(text("name").parse::<TaskName>(), "name", &mut problems);
     let workers = format!("{}..{}", text("min_workers"), text("max_workers"));
     let options = RunOptions {
@@ -295,6 +306,7 @@ fn read_run(form: &RunForm) -> Result<CommandRun, Vec<Problem>> {
         again: text("again") == "true",
         ..RunOptions::default()
     };
+
     match name {
         Some(name) if problems.is_empty() => Ok(CommandRun {
             name,

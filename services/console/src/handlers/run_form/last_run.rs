@@ -60,6 +60,7 @@ pub fn fill_form(last: LastRun) -> Option<RunForm> {
     if set.values().any(|value| value.contains(['\n', '\r'])) {
         return None;
     }
+
     let settings = set
         .iter()
         .map(|(name, value)| format!("{name}={value}\n"))
@@ -73,6 +74,7 @@ pub fn fill_form(last: LastRun) -> Option<RunForm> {
             number.to_string()
         }
     };
+
     let texts = [
         ("name", name.to_string()),
         ("image", image.clone()),
@@ -86,10 +88,12 @@ pub fn fill_form(last: LastRun) -> Option<RunForm> {
         ("retries", number(*retries, DEFAULT_RETRIES)),
         ("keep_inputs", "true".to_owned()),
     ];
+
     let mut texts: BTreeMap<String, String> =
         texts.map(|(name, text)| (name.to_owned(), text)).into();
     texts.extend(list_part_texts(&last.computation)?);
     texts.extend(list_server_texts(&last.computation)?);
+
     Some(RunForm {
         texts,
         last_run: Some(last),
@@ -112,6 +116,7 @@ fn list_part_texts(computation: &Computation) -> Option<BTreeMap<String, String>
             }
             Part::Container(_) => return None,
         };
+
         texts.extend([
             (format!("{name}_image"), image),
             (name.to_owned(), arguments),

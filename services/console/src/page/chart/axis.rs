@@ -38,11 +38,13 @@ impl Axis {
         let (low, high) = bounds
             .reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
             .unwrap_or_default();
+
         let range = if high > low { high - low } else { 1.0 };
         // Beyond twelve digits, a smaller step would get lost in rounding.
         let wanted = (range / MAX_STEPS)
             .max(min_step)
             .max(high.abs().max(low.abs()) * 1e-12);
+
         let power = 10_f64.powf(wanted.log10().floor());
         let steps = [1.0, 2.0, 5.0].map(|factor| factor * power);
         let step = steps

@@ -46,6 +46,7 @@ fn render_bar(bar: &Bar, grid: &Html) -> Html {
     } else {
         None
     };
+
     html! {
         li data-key=(bar.name) data-tip=[own_tip] {
             span.rank { @if let Some(place) = bar.place { (place) "." } } " "

@@ -100,9 +100,11 @@ impl LineChart<'_> {
                 line.values.get(position).copied().flatten(),
             )
         };
+
         let shown = self.select();
         let start = self.range[0];
         let mut points: Vec<_> = shown.clone().map(point).collect();
+
         if let (Some((before, Some(old))), Some(&(after, Some(new)))) =
             (shown.start.checked_sub(1).map(point), points.first())
             && after > start
@@ -123,6 +125,7 @@ impl LineChart<'_> {
             .iter()
             .map(|line| self.list_points(line))
             .collect();
+
         let values = points
             .iter()
             .flatten()
@@ -131,6 +134,7 @@ impl LineChart<'_> {
         let axis = Axis::fit(values, self.min_step)
             .reverse_if(self.is_reversed)
             .show_times_if(self.shows_times);
+
         let times: Vec<String> = self.times[self.select()]
             .iter()
             .map(|time| (time - self.range[0]).to_string())
@@ -148,6 +152,7 @@ impl LineChart<'_> {
                 }
             }
         };
+
         render_area(
             if axis.has_long_labels() {
                 "plot wide"
@@ -207,6 +212,7 @@ impl LineChart<'_> {
                 Some([x.round() as i32, y.round() as i32])
             })
             .peekable();
+
         let mut path = String::new();
         let mut last_height = None;
         while let Some(point) = points.next() {
@@ -240,12 +246,14 @@ impl LineChart<'_> {
             .into_iter()
             .find(|step| *step >= wanted)
             .unwrap_or((wanted + DAY - 1) / DAY * DAY);
+
         let (precision, format) = match step {
             ..MINUTE => ("second", "%H:%M:%S"),
             MINUTE..DAY => ("minute", "%H:%M"),
             _ => ("day", "%b %-d"),
         };
         let first = (start + step - 1).div_euclid(step);
+
         html! {
             g {
                 @for (number, time) in (first..=end.div_euclid(step)).map(|steps| steps * step).enumerate() {

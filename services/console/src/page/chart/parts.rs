@@ -48,6 +48,7 @@ pub fn render_shares(summary: &str, parts: &[Part]) -> Html {
     let starts = parts.iter().scan(0.0, |sum, part| {
         Some(std::mem::replace(sum, *sum + part.amount))
     });
+
     let content = html! {
         svg viewBox="-50 -50 100 100" aria-hidden="true" focusable="false" {
             @for (part, start) in parts.iter().zip(starts).filter(|(part, _)| part.amount > 0.0) {
@@ -74,6 +75,7 @@ pub fn render_columns(summary: &str, parts: &[Part]) -> Html {
     let axis = Axis::fit(parts.iter().map(|part| part.amount).chain([0.0]), 1.0);
     let width = 1.0 / parts.len() as f64;
     let tips: Vec<String> = parts.iter().map(|part| part.format_tip(whole)).collect();
+
     let content = html! {
         svg role="img" aria-label=(tips.join(", ")) {
             (axis.render_rows())

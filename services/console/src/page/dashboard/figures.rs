@@ -28,6 +28,7 @@ pub(super) fn render_figures(page: &ContestPage) -> Html {
         .iter()
         .filter(|(count, _)| *count > 0)
         .map(|(count, why)| format!("{} {why}", format_number(*count)));
+
     html! {
         dl.facts.figures {
             div {

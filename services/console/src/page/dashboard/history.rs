@@ -65,6 +65,7 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
         board.ranking.kind,
         RankingKind::Count | RankingKind::Points(_) | RankingKind::Runoff { .. }
     );
+
     // Such a history has the whole board, so a row without a value had no ballots yet. Only in a count is that 0.
     let starts_at_zero = is_count && history.list_rows().count() < MAX_HISTORY_ROWS;
     let mut lines = Vec::new();
@@ -84,6 +85,7 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
             values: values.map(|value| Some(value? as f64 / scale)).collect(),
         });
     }
+
     let format_units = if board.ranking.is_duration {
         duration::format
     } else {
@@ -97,6 +99,7 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
             format!("{} {}", line.name, value.map(format).unwrap_or_default())
         })
         .collect();
+
     let is_descending = board.rules.order.is_descending();
     let chart = LineChart {
         summary: &format!("{} over time: {}", board.title(), latest.join(", ")),
@@ -111,6 +114,7 @@ fn render_rows(board: TitledTally<'_>, history: &StandingsHistory, range: [i64; 
         min_step: 1.0 / scale,
         format: &format,
     };
+
     html! {
         (chart.render()) (chart.render_legend())
         @if lines.len() < board.ranking.total { p.hint { "The leading " (lines.len()) " rows." } }
@@ -125,12 +129,14 @@ pub(super) fn render_rate_chart(page: &ContestPage) -> Html {
     let Some(range) = find_range(history, page.period) else {
         return html! {};
     };
+
     let title = if page.standings.kind == ContestKind::Votes {
         "Votes per second"
     } else {
         "Scores per second"
     };
     let values = list_rates(history);
+
     let chart = LineChart {
         summary: &format!(
             "{title}: at most {}",

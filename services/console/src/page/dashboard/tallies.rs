@@ -30,6 +30,7 @@ pub fn render_tally(tally: TitledTally<'_>, corner: &Html) -> Html {
         .len()
         .min(if is_board { MAX_BOARD_ROWS } else { MAX_ROWS })];
     let id = format!("tally-{}", tally.rules.name);
+
     // These charts add up rows, so they would be wrong with only the first ones.
     let is_whole = rows.len() >= tally.ranking.total && tally.ranking.others.is_none();
     let chart = match tally.choose_chart() {
@@ -49,6 +50,7 @@ pub fn render_tally(tally: TitledTally<'_>, corner: &Html) -> Html {
         | ChartKind::Distribution(_)
         | ChartKind::Stacked(_) => None,
     };
+
     let content = html! {
         (tally.render_warnings())
         (chart.unwrap_or_else(|| render_ranking(tally, shown)))
@@ -70,11 +72,13 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Html {
         Axis::fit([start, end], 1.0 / decimal::scale(decimals) as f64).reverse_if(!is_descending);
     let axis = axis.show_times_if(tally.ranking.is_duration);
     let base = if is_descending { axis.locate(0.0) } else { 0.0 };
+
     let mut bars = Vec::new();
     for row in rows {
         let name = row_label(&row.key);
         let value = format_value(row.value.as_ref());
         let scores = row.value.as_ref().and_then(|value| value.count);
+
         let mut segments = Vec::new();
         if let (Some(place), Some(amount)) = (row.place, &row.value) {
             segments.push(Segment {
@@ -83,6 +87,7 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Html {
                 tip: format!("{name}: {value} (place {})", format_number(place)),
             });
         }
+
         let later = row
             .columns
             .iter()
@@ -93,6 +98,7 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Html {
             .chain(later)
             .collect::<Vec<_>>()
             .join(" ");
+
         bars.push(Bar {
             place: row.place,
             name,
@@ -101,6 +107,7 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Html {
             segments,
         });
     }
+
     render_bars(&tally.title(), &bars, &axis)
 }
 
@@ -123,6 +130,7 @@ fn render_ring(tally: TitledTally<'_>) -> Html {
 fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Html> {
     let field = &tally.definition.fields[tally.rules.by[part]];
     let numbers = field.list_few_values()?;
+
     let mut counts = vec![0; numbers.len()];
     for row in &tally.ranking.rows {
         if let Some(number) = row.key.get(part).filter(|number| !number.is_empty()) {
@@ -130,6 +138,7 @@ fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Html> {
                 row.value.as_ref().map_or(0, |value| value.units);
         }
     }
+
     let star = if field.has_stars() { "\u{a0}★" } else { "" };
     let parts: Vec<_> = numbers
         .iter()
@@ -156,6 +165,7 @@ fn render_stacks(tally: TitledTally<'_>, table: &MedalTable<'_>) -> Html {
     let color = |column: &str| {
         (!column.is_empty()).then(|| tally.definition.choose_color(table.across, column))
     };
+
     let mut bars = Vec::new();
     for row in rows {
         let name = name_value(row.name).to_owned();
@@ -165,6 +175,7 @@ fn render_stacks(tally: TitledTally<'_>, table: &MedalTable<'_>) -> Html {
             let Some(units) = units.filter(|units| *units > 0) else {
                 continue;
             };
+
             let ends =
                 [sum, sum.saturating_add(units)].map(|units| axis.locate(units as f64 / scale));
             let tip = format!(
@@ -179,6 +190,7 @@ fn render_stacks(tally: TitledTally<'_>, table: &MedalTable<'_>) -> Html {
             });
             sum = sum.saturating_add(units);
         }
+
         bars.push(Bar {
             name,
             value: table.format(row.total),
@@ -186,6 +198,7 @@ fn render_stacks(tally: TitledTally<'_>, table: &MedalTable<'_>) -> Html {
             ..Bar::default()
         });
     }
+
     html! {
         (render_bars(&tally.title(), &bars, &axis))
         ul.legend role="list" { @for column in &table.columns { li { (render_swatch(color(column))) bdi { (name_value(column)) } } } }

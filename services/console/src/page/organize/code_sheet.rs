@@ -35,6 +35,7 @@ pub fn render_code_sheet(sheet: &CodeSheet, texts: &Texts, signed_in: Option<&Ac
     let short_address = audience::shorten_address(base_url, &contest.name, shared.is_some());
     let title = format!("Codes for {}", contest.title);
     let next = codes.from as usize + codes.codes.len();
+
     let content = html! {
         div.unprinted {
             h1 { (title) }
@@ -62,5 +63,6 @@ pub fn render_code_sheet(sheet: &CodeSheet, texts: &Texts, signed_in: Option<&Ac
             }
         }
     };
+
     render_page(&title, signed_in, &content)
 }

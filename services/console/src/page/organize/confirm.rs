@@ -10,6 +10,7 @@ use crate::{account::Account, page::format_count};
 /// Renders the question whether to clear the votes. `counted` is `None` if the standings cannot be read.
 pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: Option<&Account>) -> Html {
     let path = manage_path(&contest.name);
+
     let content = html! {
         h1 { "Clear the votes of " (contest.title) "?" }
         p {
@@ -27,6 +28,7 @@ pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: Option<
             a.button href=(path) { "Cancel" }
         }
     };
+
     render_page("Clear votes", signed_in, &content)
 }
 
@@ -39,6 +41,7 @@ pub fn confirm_close(
     signed_in: Option<&Account>,
 ) -> Html {
     let path = manage_path(contest);
+
     let content = html! {
         h1 { "Scores are missing" }
         ul.problems { @for gap in gaps { li { (gap) "." } } }
@@ -52,5 +55,6 @@ pub fn confirm_close(
             button.danger type="submit" { "Close anyway" }
         }
     };
+
     render_page("Scores are missing", signed_in, &content)
 }

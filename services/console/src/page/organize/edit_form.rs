@@ -64,6 +64,7 @@ pub fn render_edit_form(
         problems,
     });
     let path = manage_path(contest);
+
     let content = html! {
         h1 { (TITLE) }
         (render_summary(problems, &FIELDS.map(|(name, label, _)| (name, label))))
@@ -89,5 +90,6 @@ pub fn render_edit_form(
             }
         }
     };
+
     render_page(TITLE, signed_in, &content)
 }

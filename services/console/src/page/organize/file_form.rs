@@ -55,6 +55,7 @@ pub fn render_file_form(
             div { button.primary type="submit" { "Create" } }
         }
     };
+
     render_page("Contest from a file", signed_in, &content)
 }
 

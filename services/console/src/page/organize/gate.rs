@@ -55,6 +55,7 @@ pub fn manage_live(managed: &ManagedContest) -> Html {
         .contest
         .shared_address()
         .and_then(|shared| shared.describe_move(managed.now));
+
     html! {
         @if managed.definition.audience.is_some() && let Some(warning) = moved {
             p #moved .reason.busy role="alert" data-key="moved" { (warning) }
@@ -103,11 +104,13 @@ fn render_commands(managed: &ManagedContest) -> Html {
             }
         }
     };
+
     let has_planned_close = managed
         .gate
         .steps
         .iter()
         .any(|step| !step.open && step.at > managed.now);
+
     html! {
         div.commands {
             @if managed.contest.state == ContestState::Open {

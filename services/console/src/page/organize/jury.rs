@@ -18,6 +18,7 @@ use crate::account::Account;
 /// reader may strike, if any.
 pub(super) fn render_jury(definition: &Definition, jury: &Jury, round: Option<Round>) -> Html {
     let path = format!("{}/strike", manage_path(&definition.name));
+
     html! {
         section #jury data-key="jury" {
             h2 { "Judges" }
@@ -78,6 +79,7 @@ pub fn confirm_strike(
         .map(|per| definition.fields[per].field_type.values())
         .unwrap_or_default();
     let voter = utf8_percent_encode(&judge.voter, NON_ALPHANUMERIC);
+
     let content = html! {
         h1 { "Strike scores of " bdi { (judge.name) } "?" }
         p {
@@ -99,5 +101,6 @@ pub fn confirm_strike(
             }
         }
     };
+
     render_page("Strike scores", signed_in, &content)
 }

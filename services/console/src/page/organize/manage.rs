@@ -52,6 +52,7 @@ pub fn render_manage_page(
         Some(_) => audience::screen_path(&contest.name),
         None => format!("/standings/{}?view=screen", contest.name),
     };
+
     let content = html! {
         h1 { (definition.title) }
         (section_links(&contest.name, contest.state, Section::Manage))
@@ -72,6 +73,7 @@ pub fn render_manage_page(
             }
         }
     };
+
     render_page(&format!("Manage {}", definition.title), signed_in, &content)
 }
 
@@ -94,6 +96,7 @@ fn render_codes_form(definition: &Definition, path: &str) -> Html {
         } else {
             DEFAULT_CODES
         });
+
     html! {
         h2 { "Codes" }
         p.hint {
@@ -124,6 +127,7 @@ fn render_downloads(definition: &Definition, round: Round, path: &str) -> Html {
             "an apostrophe."
             @if definition.is_secret() { " Ballots are sorted by their content, without voters, ids and times." }
         }
+
         p.actions {
             @for tally in &definition.tallies {
                 a.button href={ (path) "/ranking.csv?tally=" (tally.name) } {
@@ -133,6 +137,7 @@ fn render_downloads(definition: &Definition, round: Round, path: &str) -> Html {
             }
             a.button href={ (path) "/ballots.csv" } { "Ballots as CSV" }
         }
+
         @for earlier in std::iter::successors(round.previous(), |round| round.previous()).take(MAX_EARLIER_ROUNDS) {
             p.hint {
                 "Round " (earlier) ", cleared: "
@@ -153,6 +158,7 @@ fn render_changes(managed: &ManagedContest, path: &str, copy_name: Option<&str>)
             a.button href={ (path) "/clear" } { "Clear votes" }
             button type="submit" { "Copy contest" }
         }
+
         @if managed.contest.owner().is_none() {
             p.hint { "This contest comes from a file in the folder of contests. Change or remove that file." }
         } @else {

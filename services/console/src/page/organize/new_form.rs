@@ -188,6 +188,7 @@ pub fn render_new_form(
         hint,
         problems,
     });
+
     let content = html! {
         h1 { "New contest" }
         p.hint { "For other fields and rankings, " a href=(FILE_PATH) { "use a contest file" } "." }
@@ -216,5 +217,6 @@ pub fn render_new_form(
             }
         }
     };
+
     render_page("New contest", signed_in, &content)
 }

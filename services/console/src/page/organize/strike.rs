@@ -31,6 +31,7 @@ pub(super) fn render_strike_search(definition: &Definition) -> Html {
         .then_some(("voter", "Voter"))
         .into_iter()
         .chain([("ballot", "Ballot ID")]);
+
     html! {
         h2 { "Strike ballots" }
         p.hint {
@@ -63,6 +64,7 @@ pub fn confirm_ballots(
             state.struck > 0,
         ]
     });
+
     let title = format!(
         "{} {}?",
         if can_restore && !can_strike {
@@ -72,6 +74,7 @@ pub fn confirm_ballots(
         },
         command.describe_subject(definition)
     );
+
     let refusal = if can_strike || can_restore {
         None
     } else {
@@ -82,6 +85,7 @@ pub fn confirm_ballots(
         ("ballot", &command.ballot),
         ("choice", &command.choice),
     ];
+
     let content = html! {
         h1 { bdi { (title) } }
         @if let Some(refusal) = refusal { p.bad role="alert" { (render_message(&format_sentence(&refusal))) } }
@@ -104,5 +108,6 @@ pub fn confirm_ballots(
             a.button href=(manage_path(&definition.name)) { "Back" }
         }
     };
+
     render_page("Strike ballots", signed_in, &content)
 }

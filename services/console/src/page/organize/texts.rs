@@ -41,6 +41,7 @@ fn sort_texts(mut texts: Vec<&str>, limit: usize) -> Vec<&str> {
 /// Renders the texts for the page that manages a contest. That may be on a projector, so hidden ones stay hidden.
 pub(super) fn render_removal(definition: &Definition, standings: &Standings) -> Html {
     let path = format!("{}/texts", manage_path(&definition.name));
+
     html! {
         @for field in list_typed_fields(definition) {
             section.texts #{ "texts-" (field.name) } {
@@ -98,6 +99,7 @@ pub fn render_texts_page(
 ) -> Html {
     let path = format!("{}/texts", manage_path(&definition.name));
     let wanted = search.trim().to_lowercase();
+
     let content = html! {
         h1 { "Answers in " (definition.title) }
         (section_links(&definition.name, standings.state, Section::Tally))
@@ -116,6 +118,7 @@ pub fn render_texts_page(
             (render_restore(field, &path))
         }
     };
+
     render_page(
         &format!("Answers in {}", definition.title),
         signed_in,

@@ -59,6 +59,7 @@ pub fn render_versions(board: &VersionBoard) -> Html {
 
 fn render_environment(one: &EnvironmentSummary<'_>) -> Html {
     let problems = one.problems.len();
+
     html! {
         li data-key=(one.name) {
             a href={ "/releases?environment=" (one.name) } { (one.name.as_str().to_uppercase()) } " "

@@ -46,6 +46,7 @@ pub fn service(details: &ServiceDetails, signed_in: Option<&Account>) -> Html {
 /// Renders the live part of the page.
 pub fn service_live(details: &ServiceDetails) -> Html {
     let cells = &details.service.row.cells;
+
     html! {
         dl.facts.environments {
             @for EnvironmentColumn { name, .. } in &details.environments {

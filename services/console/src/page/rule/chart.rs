@@ -37,11 +37,13 @@ pub fn render_replicas(details: &RuleDetails) -> Html {
     } else {
         steps
     };
+
     let [start, end] = [find_start(details), details.now].map(Timestamp::as_second);
     let times = steps
         .iter()
         .map(|step| step.at.as_second().clamp(start, end));
     let times: Vec<i64> = [start].into_iter().chain(times).chain([end]).collect();
+
     let line = |name: &str,
                 style,
                 first: fn(&RecordedDecision) -> u32,
@@ -60,6 +62,7 @@ pub fn render_replicas(details: &RuleDetails) -> Html {
             values: values.collect(),
         }
     };
+
     let lines = [
         line(
             "replicas",
@@ -80,6 +83,7 @@ pub fn render_replicas(details: &RuleDetails) -> Html {
             |step| step.decision.limits.min,
         ),
     ];
+
     let range = steps.iter().map(|step| step.replicas());
     let least = range.clone().min().unwrap_or_default();
     let most = range.max().unwrap_or_default();
@@ -88,6 +92,7 @@ pub fn render_replicas(details: &RuleDetails) -> Html {
     } else {
         format!("{least} to {most} replicas")
     };
+
     let note = "dashed: minimum and maximum";
     Figure {
         key: "Replicas",
@@ -110,6 +115,7 @@ pub fn render_metric(series: &MeasurementSeries, details: &RuleDetails) -> Html 
         Some(most) => format!("at most {}", format_number(most)),
         None => "no values".to_owned(),
     };
+
     let (title, note) = name_metric(series);
     let line = Line {
         name: title.to_owned(),
@@ -117,6 +123,7 @@ pub fn render_metric(series: &MeasurementSeries, details: &RuleDetails) -> Html 
         style: LineStyle::Straight,
         values,
     };
+
     Figure {
         key: &series.name,
         title,
@@ -165,6 +172,7 @@ impl Figure<'_> {
             summary,
             min_step,
         } = *self;
+
         let chart = LineChart {
             summary: &format!("{title}: {summary}"),
             times,
@@ -176,6 +184,7 @@ impl Figure<'_> {
             min_step,
             format: &format_number,
         };
+
         html! {
             figure.chart data-key=(key) {
                 figcaption { strong { (title) } @if !note.is_empty() { " " span.soft { (note) } } }

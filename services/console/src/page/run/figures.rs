@@ -19,6 +19,7 @@ pub(super) fn render_map(view: &RunView) -> Html {
     } else {
         (cells as f64 * 4.0 / 3.0).sqrt().round() as usize
     };
+
     let per_cell = status.total.div_ceil(cells as u32);
     let pictures = if per_cell == 1 && !status.phase.has_ended() {
         view.list_pictures(MAX_THUMBNAIL_BYTES).collect()
@@ -31,6 +32,7 @@ pub(super) fn render_map(view: &RunView) -> Html {
         '!' => "failed",
         _ => "waiting",
     };
+
     html! {
         svg.pieces viewBox={ "0 0 " (columns) " " (cells.div_ceil(columns)) } role="img" aria-label=(status.describe_counts()) {
             @for (at, cell) in status.map.chars().enumerate() {

@@ -61,6 +61,7 @@ fn render_table(table: &SortedTable, order: &TableOrder, base: &str, max_rows: u
             .map(move |row| &row[at])
             .filter(|cell| !cell.is_empty())
     };
+
     let mut shown: Vec<usize> = (0..table.columns.len())
         .filter(|at| cells(*at).next().is_some() || is_sorted(*at))
         .collect();
@@ -73,11 +74,13 @@ fn render_table(table: &SortedTable, order: &TableOrder, base: &str, max_rows: u
         .into_iter()
         .map(|at| (at, cells(at).all(|cell| cell.parse::<f64>().is_ok())))
         .collect();
+
     let direction = if order.descending {
         "descending"
     } else {
         "ascending"
     };
+
     html! {
         div.scroll tabindex="0" role="region" aria-label="Pieces" {
             table.pieces {

@@ -32,6 +32,7 @@ pub fn render_command_form(form: &RunForm, signed_in: Option<&Account>) -> Html 
     let uses_more = MORE_COMMAND_INPUTS
         .iter()
         .any(|input| !form.text(input.name).is_empty() || form.mark_invalid(input.name).is_some());
+
     let content = html! {
         h1 { (title) }
         p {
@@ -60,6 +61,7 @@ pub fn render_command_form(form: &RunForm, signed_in: Option<&Account>) -> Html 
                     (render_tick(form, "again", "Do not reuse earlier results"))
                 }
             }
+
             // Files come last, so that all texts are known if they are too large.
             h2 { "Pieces" }
             p.hint {
@@ -73,6 +75,7 @@ pub fn render_command_form(form: &RunForm, signed_in: Option<&Account>) -> Html 
             (render_buttons(form))
         }
     };
+
     Frame::new(&title, NavigationItem::Tasks, signed_in).around(&content)
 }
 

@@ -35,6 +35,7 @@ impl Times<'_> {
         let (Some(first), Some(&end)) = (first_known, self.all.last()) else {
             return html! { p.unknown { (title) ": unknown" } };
         };
+
         let start = end
             - ((end - self.all[first] + 59) / 60 * 60).clamp(60, self.period.length().as_secs());
         let main = self
@@ -43,6 +44,7 @@ impl Times<'_> {
             .zip(lines[0].2)
             .filter(|(time, _)| **time >= start);
         let highest = main.filter_map(|(_, value)| *value).fold(0.0, f64::max);
+
         let mut chart_lines = Vec::new();
         for (kind, name, values) in lines {
             let (color, style) = match kind {
@@ -58,6 +60,7 @@ impl Times<'_> {
                 values: values.to_vec(),
             });
         }
+
         let chart = LineChart {
             summary: &format!("{title}: at most {}", format_value(highest)),
             times: self.all,

@@ -18,6 +18,7 @@ use crate::page::{Period, rule_path};
 /// Renders the rates and the backlog of the ballots.
 pub fn render_ballots(flow: &Flow, period: Period) -> Html {
     let ballots = &flow.ballots;
+
     html! {
         figure.chart #ballots {
             figcaption {
@@ -89,6 +90,7 @@ fn render_rule(rule: &RuleFlow, times: Times<'_>, values: &ScalingHistory) -> Ht
 /// Renders a chart for each service, and the figures of those that are in no pipeline.
 pub fn render_services(flow: &Flow, period: Period) -> Html {
     let is_one_process = flow.source == FlowOrigin::Process;
+
     html! {
         section aria-labelledby="flow-load" {
             h2 #flow-load { (if is_one_process { "Load" } else { "Load and replicas" }) }
@@ -123,6 +125,7 @@ fn render_service(
     if !is_scaled && OTHER_SERVICES.contains(&service.name.as_str()) {
         return html! {};
     }
+
     let Some((times, values)) = history.and_then(|all| {
         Some((
             Times {
@@ -134,6 +137,7 @@ fn render_service(
     }) else {
         return html! {};
     };
+
     let unit = if service.queue.is_some() {
         "queued"
     } else {
@@ -165,6 +169,7 @@ fn render_service(
         ServiceScaling::Nothing => (None, "no HorizontalPodAutoscaler".to_owned()),
         ServiceScaling::Unknown => (None, "target unknown".to_owned()),
     };
+
     html! {
         figure.chart #{ "chart-" (service.name) } {
             figcaption { strong { (service.name) } span.soft { (if is_one_process { unit } else { &note }) } }
@@ -196,6 +201,7 @@ fn render_scaling(
             .flatten()
             .map_or(UNKNOWN.to_owned(), format_value)
     };
+
     html! {
         div.beside {
             div {

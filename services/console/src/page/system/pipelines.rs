@@ -101,12 +101,14 @@ fn render_queue(flow: &Flow, consumer: &ServiceFlow) -> Html {
     let Some(queue) = consumer.queue else {
         return html! {};
     };
+
     let is_moving = queue.out_per_second.is_some_and(|rate| rate > 0.0);
     let tone = if queue.depth == Some(0) {
         None
     } else {
         find_tone(flow, &consumer.name)
     };
+
     html! {
         div #{ "queue-" (consumer.name) } class={ "queue " (tone.unwrap_or_default()) (if is_moving { " moving" } else { "" }) }
             role="group" aria-label={ "Queue of " (consumer.name) } {

@@ -117,6 +117,7 @@ fn convert_markdown(text: &str) -> Html {
         },
         other => Some(other),
     });
+
     let mut converted = String::new();
     pulldown_cmark::html::push_html(&mut converted, events);
     Html::from_already_escaped(converted)

@@ -23,6 +23,7 @@ pub fn collect_choices(
         .iter()
         .filter(|field| field.is_typed())
         .map(|field| &field.name);
+
     let values = |name: &String| {
         let mut values: Vec<String> = Vec::new();
         for ranking in &rankings {
@@ -35,10 +36,12 @@ pub fn collect_choices(
                 }
             }
         }
+
         if standings.hidden {
             values.sort();
         }
         values
     };
+
     free.map(|name| (name.clone(), values(name))).collect()
 }

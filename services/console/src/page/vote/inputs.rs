@@ -38,6 +38,7 @@ pub(super) fn render_field(form: &VoteForm, field: &BallotField) -> Html {
     if let Some(stars) = list_stars(form, field) {
         return render_options(form, field, &stars, "options stars", &html! {});
     }
+
     match &field.field_type {
         FieldType::Text { values, .. } if (1..=MAX_VISIBLE_OPTIONS).contains(&values.len()) => {
             let typed = typed_text(form, &field.name);
@@ -69,6 +70,7 @@ fn list_stars(form: &VoteForm, field: &BallotField) -> Option<Vec<InputOption>> 
     else {
         return None;
     };
+
     let typed = typed_text(form, &field.name);
     if field.decimals > 0
         || field.is_duration
@@ -79,6 +81,7 @@ fn list_stars(form: &VoteForm, field: &BallotField) -> Option<Vec<InputOption>> 
     {
         return None;
     }
+
     let stars = (1..=max).map(|number| InputOption {
         value: number.to_string(),
         label: html! { span.star aria-hidden="true" { "★" } (number) },
@@ -104,6 +107,7 @@ pub(super) fn render_options(
     let typed = typed_text(form, name);
     let required = !field.optional || field.draw;
     let invalid = form.faults_of(name).next().map(|_| "true");
+
     let label = html! { @if field.draw { "by lot" } @else { "none" } };
     // A judge who overlooks the field must not draw a winner, so "by lot" is chosen only if the judge has picked it.
     let is_chosen = typed.is_empty() && (!field.draw || form.typed.contains_key(name));
@@ -115,6 +119,7 @@ pub(super) fn render_options(
     let all = options
         .iter()
         .chain((field.optional || field.draw).then_some(&missing));
+
     html! {
         fieldset role="radiogroup" aria-invalid=[invalid] aria-describedby=[description_ids(form, name, !hint.is_empty())] {
             legend { (form.definition.caption_field(name)) }
@@ -173,6 +178,7 @@ fn field_hint(form: &VoteForm, field: &BallotField) -> String {
             (None, None) => parts.push(format!("{number}.")),
         }
     }
+
     if form
         .choices
         .get(&field.name)
@@ -185,6 +191,7 @@ fn field_hint(form: &VoteForm, field: &BallotField) -> String {
     } else if field.optional {
         parts.push("Optional.".to_owned());
     }
+
     parts.push(describe_privacy(form, &field.name).to_owned());
     parts.join(" ").trim_end().to_owned()
 }
@@ -224,6 +231,7 @@ fn render_input(form: &VoteForm, field: &BallotField, hinted: bool) -> Html {
     let required = !field.optional || field.draw;
     let invalid = form.faults_of(name).next().map(|_| "true");
     let described = description_ids(form, name, hinted);
+
     match &field.field_type {
         FieldType::Text { values, .. } if !values.is_empty() => html! {
             select id=(id) name=(name) required[required] aria-invalid=[invalid] aria-describedby=[described] {

@@ -37,6 +37,7 @@ pub(super) fn render_known_values(form: &VoteForm, field: &BallotField) -> Optio
     } else {
         typed
     };
+
     let mut options: Vec<_> = values
         .iter()
         .map(|value| InputOption::of_text(value, typed))
@@ -47,6 +48,7 @@ pub(super) fn render_known_values(form: &VoteForm, field: &BallotField) -> Optio
         label,
         is_chosen: !other.is_empty(),
     });
+
     let max_length = match &field.field_type {
         FieldType::Text { max_length, .. } => Some(max_length),
         FieldType::Integer { .. } => None,
@@ -58,6 +60,7 @@ pub(super) fn render_known_values(form: &VoteForm, field: &BallotField) -> Optio
                 autocomplete="off";
         }
     };
+
     Some(render_options(form, field, &options, "options", &input))
 }
 

@@ -64,6 +64,7 @@ pub fn sent(ballot: &SentBallot, signed_in: Option<&Account>) -> Html {
     } else {
         "Send another score"
     };
+
     let content = html! {
         h1 { (title) }
         (section_links(name, ballot.contest, Section::Vote))
@@ -75,6 +76,7 @@ pub fn sent(ballot: &SentBallot, signed_in: Option<&Account>) -> Html {
             }
         }
     };
+
     let refresh = waits.then_some(REFRESH);
     Frame {
         refresh,
@@ -123,6 +125,7 @@ fn describe_outcome(ballot: &SentBallot) -> (&'static str, &'static str, String)
             format!("You have already sent this form. {first}"),
         );
     }
+
     match ballot.state {
         BallotState::Counted => (
             "good",

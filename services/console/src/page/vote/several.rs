@@ -17,6 +17,7 @@ pub(super) fn render_several(form: &VoteForm, field: &BallotField) -> Option<Htm
     let values = field.field_type.values();
     let most = field.max_choices.map(|_| field.count_places())?;
     let ticked: Vec<&str> = field.split_choices(typed_text(form, name)).collect();
+
     Some(html! {
         fieldset id={ "f-" (name) } aria-describedby=[description_ids(form, name, true)] {
             legend { (form.definition.caption_field(name)) }

@@ -29,18 +29,17 @@ async fn read_contests(reader: &PageReader, number: usize) -> Result<ContestList
     contests.sort_by_key(|contest| place_of(contest.state));
     let page = TablePage::new(number, CONTESTS_PER_PAGE, contests.len());
 
-    let listed = |contest: Contest| async move {
-        // A contest is listed even if its standings cannot be read.
-        let standings = reader
-            .client
-            .standings(&contest.name, &[("top", "2")])
-            .await
-            .ok();
-        ListedContest { contest, standings }
-    };
     let shown = page.select(&contests).to_vec();
     let listed: Vec<_> = stream::iter(shown)
-        .map(listed)
+        .map(|contest: Contest| async move {
+            // A contest is listed even if its standings cannot be read.
+            let standings = reader
+                .client
+                .standings(&contest.name, &[("top", "2")])
+                .await
+                .ok();
+            ListedContest { contest, standings }
+        })
         .buffered(MAX_CONCURRENT_REQUESTS)
         .collect()
         .await;

@@ -11,7 +11,7 @@ use axum::{
 };
 use client::{Client, ComputationResult, Error};
 use futures::TryStreamExt as _;
-use task_model::{Health, ObjectStatus, TaskStatus};
+use task_model::{Health, TaskStatus};
 
 use crate::{
     error::PageError,

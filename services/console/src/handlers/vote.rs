@@ -11,7 +11,7 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Contest, Error};
-use contests::{Definition, ballot::is_ballot_id, definition::BallotField};
+use contests::{Definition, ballot::is_ballot_id};
 use jiff::Timestamp;
 use own_ballot::{Acceptance, OwnBallot};
 use serde::Deserialize;

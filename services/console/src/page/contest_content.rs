@@ -1,10 +1,7 @@
 //! Content and layout of a contest's standings.
 
 use contests::{
-    Definition, Standings,
-    definition::Tally,
-    gate::ContestState,
-    standings::{Ranking, StandingsHistory},
+    Definition, Standings, definition::Tally, gate::ContestState, standings::StandingsHistory,
 };
 
 use super::{Period, standings::TitledTally};

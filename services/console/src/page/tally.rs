@@ -1,6 +1,6 @@
 //! The page of one tally: its whole ranking in pages, and a search for one row.
 
-use contests::{Definition, Standings, definition::Tally, period::PeriodDate, standings::Ranking};
+use contests::{Definition, Standings, definition::Tally, period::PeriodDate};
 use maud::{Html, html};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use contests::{
     ContestKind, decimal, duration,
-    standings::{MAX_HISTORY_ROWS, RankingKind, RowHistory, StandingsHistory},
+    standings::{MAX_HISTORY_ROWS, RankingKind, StandingsHistory},
 };
 use maud::{Html, html};
 

@@ -102,6 +102,14 @@ pub async fn approve_canary(
         records
             .put_note(&key, revision, APPROVAL_NOTE, &approval)
             .await?;
+        caller
+            .record_change(
+                records,
+                "canary.approved",
+                command.name.as_str(),
+                &format!("revision {revision}"),
+            )
+            .await;
     }
     Ok(respond_accepted(Accepted::new(
         &command,

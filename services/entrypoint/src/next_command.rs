@@ -186,7 +186,7 @@ impl TaskWriter {
                 replace_secrets(&self.context.records, &self.applier, key, values).await?;
             }
             if self.commands.store_command(&command).await? {
-                Box::pin(note_failure(&self.context, key)).await;
+                Box::pin(note_failure(&self.context, key, command.revision)).await;
                 return self.commands.publish_and_wait(&command).await;
             }
 

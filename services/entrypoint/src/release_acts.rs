@@ -3,23 +3,32 @@
 use std::time::Duration;
 
 use bootstrap::Context;
+use serde::{Deserialize, Serialize};
 use task_history::History;
 use task_model::{
-    Command, Health, PodFailure, State, TaskKey, TaskStatus,
+    Command, Health, PodFailure, Revision, State, TaskKey, TaskStatus,
     api::{ActKind, ReleaseAct},
     status::RevisionStatus,
     trial::{APPROVAL_NOTE, CanaryApproval},
 };
 use task_records::Records;
 
-/// Name of the note with the reason why the pods of a revision did not run when the next command arrived.
+/// Name of the note with a [`NotedFailure`].
 const FAILURE_NOTE: &str = "failure";
 /// Longest time that a command waits for the state of its task.
 const STATE_TIMEOUT: Duration = Duration::from_millis(250);
 
+/// Reason why the pods of a revision did not run when a later command arrived.
+#[derive(Serialize, Deserialize)]
+struct NotedFailure {
+    cause: String,
+    /// Number of that command. If it was rejected, the revision has gone on, and may have recovered.
+    before: Revision,
+}
+
 /// Stores why the pods of a task do not run, before a command replaces its revision. A revision that is replaced has no
 /// outcome, and the state store keeps only the present health. An outage does not hold up the command.
-pub async fn note_failure(context: &Context, key: &TaskKey) {
+pub async fn note_failure(context: &Context, key: &TaskKey, before: Revision) {
     let reading = context.states.read_recent_status(key);
     let Ok(Ok(Some(status))) = tokio::time::timeout(STATE_TIMEOUT, reading).await else {
         return;
@@ -33,7 +42,12 @@ pub async fn note_failure(context: &Context, key: &TaskKey) {
         && let Some(cause) = find_pod_failure(&status)
         && let Err(error) = context
             .records
-            .put_note(key, running.revision, FAILURE_NOTE, &cause)
+            .put_note(
+                key,
+                running.revision,
+                FAILURE_NOTE,
+                &NotedFailure { cause, before },
+            )
             .await
     {
         tracing::warn!(task.id = %key.id, %error, "cause of a failure not stored");
@@ -79,7 +93,7 @@ pub async fn read_acts_and_failure(
     let (approval, noted_failure) = if history.existing_records(number).notes {
         tokio::try_join!(
             records.read_note::<CanaryApproval>(key, number, APPROVAL_NOTE),
-            records.read_note::<String>(key, number, FAILURE_NOTE),
+            records.read_note::<NotedFailure>(key, number, FAILURE_NOTE),
         )?
     } else {
         (None, None)
@@ -97,7 +111,15 @@ pub async fn read_acts_and_failure(
         acts.push(revert);
     }
 
-    Ok((acts, describe_first_error(revision).or(noted_failure)))
+    let noted_failure = noted_failure.filter(|noted| {
+        status
+            .find_revision(noted.before)
+            .is_some_and(|next| next.state != State::Rejected)
+    });
+    Ok((
+        acts,
+        describe_first_error(revision).or(noted_failure.map(|noted| noted.cause)),
+    ))
 }
 
 /// Returns the revert that has ended a revision, or left it afterwards.

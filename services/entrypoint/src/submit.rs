@@ -191,19 +191,25 @@ impl TaskWriter {
     }
 
     /// Returns the changes that a new task would make. Fails if [`Self::store_task`] would refuse it.
-    /// A request whose idempotency key already has a task changes nothing.
+    /// The repetition of a request with an idempotency key changes nothing.
     pub async fn plan_task(&self, caller: &Caller, task: NewTask) -> Result<Response, HttpError> {
-        let key = task.idempotency_key.as_deref().map(hash_key);
+        let sent = task
+            .idempotency_key
+            .clone()
+            .map(|key| (key, task.hash_submission()));
         let plan = self.plan_new_task(caller, task).await;
 
         // After the plan, which may have seen the objects of a concurrent request with this key.
         let records = &self.context.records;
-        if let Some(key) = key
-            && records
+        let tenant = &caller.tenant.name;
+        if let Some((key, digest)) = sent
+            && let Some(id) = records
                 .idempotency()
-                .find_task(&caller.tenant.name, &key)
+                .find_task(tenant, &hash_key(&key))
                 .await?
-                .is_some()
+            && bind_idempotency_key(records, tenant, &key, &digest, id, FIRST_REVISION)
+                .await
+                .is_ok()
         {
             return Ok(Json(serde_json::json!({ "objects": [], "problems": [] })).into_response());
         }

@@ -29,6 +29,7 @@ pub fn prepare_new_task(client: &Client, form_key: &str, content: &impl Debug) -
 }
 
 /// Returns the client that sends the next command of a task, for a form that has shown the revision `latest`.
+/// If the content may have secrets, it must include the form's random key, because a hash of all of it is stored.
 pub fn prepare_revision(
     client: &Client,
     task: &str,

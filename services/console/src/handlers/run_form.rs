@@ -24,7 +24,10 @@ use task_model::{Problem, TaskId, TaskName, TaskServer};
 use uuid::Uuid;
 
 use self::last_run::{fill_form, keep_inputs, list_computations, read_last_run};
-use super::forms::{explain_failure, find_newer_revision, prepare_new_task, prepare_revision};
+use super::{
+    forms::{explain_failure, find_newer_revision, prepare_new_task, prepare_revision},
+    upload::last_revision::repeat_options,
+};
 use crate::{
     ConsoleService,
     account::Permission,
@@ -73,6 +76,8 @@ pub async fn show_form(
         .and_then(fill_form)
     {
         Some(mut form) => {
+            form.texts
+                .insert("key".to_owned(), Uuid::now_v7().to_string());
             form.texts
                 .insert("revision".to_owned(), status.desired_revision.to_string());
             Ok(render(form))
@@ -131,7 +136,7 @@ async fn send_computation(
     computation: &Computation,
 ) -> Result<Accepted, Error> {
     let client = prepare_run(&reader.client, form, computation);
-    let options = RevisionOptions::default();
+    let options = keep_options(&reader.client, form).await?;
 
     match &form.last_run {
         Some(last) => {
@@ -143,10 +148,30 @@ async fn send_computation(
     }
 }
 
+/// Returns the lifetime, the deadline and the reaction to a failure of the run that a form repeats.
+async fn keep_options(client: &Client, form: &RunForm) -> Result<RevisionOptions, Error> {
+    let Some(latest) = form.latest() else {
+        return Ok(RevisionOptions::default());
+    };
+
+    let task = form.text("task");
+    let (status, (_, last)) = tokio::try_join!(
+        client.get_status(task),
+        client.get_sources_and_options(task, latest)
+    )?;
+    Ok(RevisionOptions {
+        namespace: None,
+        stable_for: None,
+        ..repeat_options(&last, status.delete_at, jiff::Timestamp::now())
+    })
+}
+
 /// Returns the client that sends the run of a form.
 fn prepare_run(client: &Client, form: &RunForm, content: &impl Debug) -> Client {
     match (form.text("task"), form.latest()) {
-        (task, latest @ Some(_)) => prepare_revision(client, task, latest, content),
+        (task, latest @ Some(_)) => {
+            prepare_revision(client, task, latest, &(form.text("key"), content))
+        }
         // The form of a new run may also be sent to the task that has its name.
         (task, None) => prepare_new_task(client, form.text("key"), &(task, content)),
     }

@@ -1,6 +1,6 @@
 //! Forms that submit manifests.
 
-mod last_revision;
+pub(super) mod last_revision;
 
 use axum::{
     extract::{Multipart, Path, multipart::MultipartError},
@@ -71,6 +71,7 @@ pub async fn show_replace_form(
         options: repeat_options(&options, task.delete_at, jiff::Timestamp::now()),
         replaces: Some((id, task.name.to_string())),
         latest: Some(task.desired_revision),
+        key: Uuid::now_v7().to_string(),
         ..UploadForm::default()
     };
     Ok(page::upload(&form, reader.signed_in()))
@@ -134,7 +135,7 @@ async fn send_files(
 
     let task = form.replaces.as_ref().map(|(id, _)| id.as_str());
     let client = match task {
-        Some(id) => prepare_revision(&reader.client, id, form.latest, &upload),
+        Some(id) => prepare_revision(&reader.client, id, form.latest, &(&form.key, &upload)),
         None => prepare_new_task(&reader.client, &form.key, &upload),
     };
     let problems = check_first(client.plan_changes(task, &upload)).await;

@@ -151,10 +151,11 @@ pub fn render_run_form(form: &RunForm, signed_in: Option<&Account>) -> Html {
 fn render_hidden_inputs(form: &RunForm) -> Html {
     html! {
         @if let Some(latest) = form.latest() { input type="hidden" name="revision" value=(latest); }
+        input type="hidden" name="key" value=(form.text("key"));
         @if let Some(last) = &form.last_run {
             input type="hidden" name="task" value=(last.task);
         } @else {
-            @for name in ["key", "task", "keep_inputs"] {
+            @for name in ["task", "keep_inputs"] {
                 @if !form.text(name).is_empty() { input type="hidden" name=(name) value=(form.text(name)); }
             }
         }

@@ -24,7 +24,7 @@ pub struct UploadForm {
     pub replaces: Option<(String, String)>,
     /// Options of the revision.
     pub options: RevisionOptions,
-    /// Random key of a form for a new task. With it, the form creates one task even if it is sent again.
+    /// Random key of the form. With it, the form takes effect once even if it is sent again.
     pub key: String,
     /// Latest revision of the task that the reader knows of.
     pub latest: Option<Revision>,
@@ -72,8 +72,8 @@ pub fn upload(form: &UploadForm, signed_in: Option<&Account>) -> Html {
 fn render_fields(form: &UploadForm) -> Html {
     html! {
         @if let Some(latest) = form.latest { input type="hidden" name="revision" value=(latest); }
+        input type="hidden" name="key" value=(form.key);
         @if form.replaces.is_none() {
-            input type="hidden" name="key" value=(form.key);
             div {
                 label for="name" { "Name" }
                 p.hint #name-hint { "Optional. Lower-case letters, digits and hyphens, starting with a letter." }

@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use super::{
     short_name::list_copy_names,
-    stored::{NAME_TAKEN, find_stored},
+    stored::{NAME_TAKEN, find_unused},
 };
 use crate::{error::PageError, page::organize::manage_path, session::PageReader};
 
@@ -62,7 +62,7 @@ pub async fn copy_contest(
             Err(error)
                 if error.has_code(NAME_TAKEN)
                     && is_from_form
-                    && find_stored(&reader.client, &copy).await.is_some() =>
+                    && find_unused(&reader.client, &copy).await.is_some() =>
             {
                 return Ok(Redirect::to(&manage_path(&name)));
             }

@@ -23,7 +23,7 @@ use super::{
     parse_number,
     short_name::{derive_name, list_variants},
     split_lines,
-    stored::{NAME_TAKEN, find_stored},
+    stored::{NAME_TAKEN, find_unused},
 };
 use crate::{
     account::Permission,
@@ -248,20 +248,8 @@ async fn is_repeat(
     let Ok(wanted) = answers.to_definition(name) else {
         return false;
     };
-    let Some(contest) = find_stored(client, &wanted).await else {
-        return false;
-    };
-
-    let is_fresh = contest.state == ContestState::Open
-        || (contest.state == ContestState::Upcoming && !opens_at_once);
-    if !is_fresh {
-        return false;
-    }
-
-    client
-        .standings(name, &[("top", "1")])
-        .await
-        .is_ok_and(|standings| standings.totals.received() == 0)
+    let unused = find_unused(client, &wanted).await;
+    unused.is_some_and(|contest| contest.state == ContestState::Open || !opens_at_once)
 }
 
 fn show_form_again(

@@ -12,7 +12,7 @@ use task_model::Problem;
 
 use super::{
     explain_failure,
-    stored::{NAME_TAKEN, find_stored},
+    stored::{NAME_TAKEN, find_unused},
 };
 use crate::{
     account::Permission,
@@ -62,7 +62,7 @@ pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
                 // A second click finds the contest of the first.
                 Err(error)
                     if error.has_code(NAME_TAKEN)
-                        && find_stored(&reader.client, &definition).await.is_some() =>
+                        && find_unused(&reader.client, &definition).await.is_some() =>
                 {
                     return Redirect::to(&organize::manage_path(&definition.name)).into_response();
                 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use client::{Client, Contest};
-use contests::Definition;
+use contests::{Definition, gate::ContestState};
 
 /// Code of the API's error for a name that another contest has.
 pub(super) const NAME_TAKEN: &str = "name-taken";
@@ -26,4 +26,17 @@ pub(super) async fn find_stored(client: &Client, wanted: &Definition) -> Option<
         }
     }
     None
+}
+
+/// Like [`find_stored`], for a contest that a click may just have created: it has not ended, and has no ballots.
+pub(super) async fn find_unused(client: &Client, wanted: &Definition) -> Option<Contest> {
+    let contest = find_stored(client, wanted).await?;
+    if !matches!(contest.state, ContestState::Open | ContestState::Upcoming)
+        || !contest.gate().round.is_first()
+    {
+        return None;
+    }
+
+    let standings = client.standings(&wanted.name, &[("top", "1")]).await.ok()?;
+    (standings.totals.received() == 0).then_some(contest)
 }

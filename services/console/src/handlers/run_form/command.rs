@@ -5,7 +5,7 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse as _, Redirect, Response},
 };
-use client::{AttachedFile, Client, Error, RevisionOptions, SentRun};
+use client::{AttachedFile, Client, Error, SentRun};
 use computation::{
     CommandRun, DEFAULT_MAX_WORKERS, FileRole, SecretValues, Workers, read_run_spec,
 };
@@ -14,7 +14,8 @@ use task_model::{Problem, Revision, TaskId, TaskName, limits::MAX_BODY_BYTES};
 use uuid::Uuid;
 
 use super::{
-    FormQuery, accept_value, explain_refusal, prepare_run, read_number, read_parts, read_settings,
+    FormQuery, accept_value, explain_refusal, keep_options, prepare_run, read_number, read_parts,
+    read_settings,
 };
 use crate::{
     ConsoleService,
@@ -98,6 +99,7 @@ fn list_texts(task: &str, latest: Revision, run: &CommandRun) -> Vec<(&'static s
     let mut texts = vec![
         ("task", task.to_owned()),
         ("revision", latest.to_string()),
+        ("key", Uuid::now_v7().to_string()),
         ("name", run.name.to_string()),
         ("image", run.image.clone()),
         ("shell", run.describe(None).show_command()),
@@ -202,7 +204,7 @@ async fn send_run(
         secrets: &SecretValues::default(),
     };
     Ok(client
-        .start_command_run(task, sent, &RevisionOptions::default())
+        .start_command_run(task, sent, &keep_options(&client, form).await?)
         .await?
         .id)
 }

@@ -19,7 +19,7 @@ pub fn repeat_options(
     now: Timestamp,
 ) -> RevisionOptions {
     let format = |seconds: u32| document::duration::format(Duration::from_secs(seconds.into()));
-    // A promotion has inherited its expiry, and names no lifetime.
+    // Only the task knows whether it expires: a revert keeps its expiry, and a promotion names no lifetime.
     let left = delete_at.map(|time| {
         u32::try_from(now.duration_until(time).as_secs())
             .unwrap_or(0)
@@ -28,7 +28,7 @@ pub fn repeat_options(
 
     RevisionOptions {
         namespace: (!last.namespace.is_empty()).then(|| last.namespace.clone()),
-        delete_after: last.delete_after_seconds.or(left).map(format),
+        delete_after: left.map(|left| format(last.delete_after_seconds.unwrap_or(left))),
         ready_deadline: Some(format(last.ready_deadline_seconds)),
         stable_for: last.stable_for_seconds.map(format),
         on_failure: Some(last.on_failure),

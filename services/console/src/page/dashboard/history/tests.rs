@@ -1,3 +1,5 @@
+use contests::standings::RowHistory;
+
 use contests::standings::Ranking;
 
 use super::*;

@@ -380,7 +380,7 @@ fn a_task_shows_objects_history_problems_and_a_link_to_revert() {
     )
     .into_string();
     for part in [
-        "<strong>worker</strong>",
+        ">worker</a></strong>",
         "1 of 2 objects healthy",
         "image not found",
         "</time>: apply started",
@@ -500,7 +500,7 @@ fn a_task_with_many_objects_is_summarized_with_unhealthy_objects_first() {
         )
         .into_string()
     };
-    let rows = |page: &str| page.matches("<strong>web-").count();
+    let rows = |page: &str| page.matches("live YAML\">web-").count();
     let summary = page("");
     assert!(summary.contains("450 of 500 objects healthy"), "{summary}");
     assert!(

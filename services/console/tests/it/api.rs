@@ -257,7 +257,9 @@ async fn form(request: Request) -> Response {
     let content = format!(
         "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: settings\ndata:\n  evil: {EVIL:?}\n"
     );
-    Json(json!({ "files": [{ "name": "settings.yaml", "content": content }] })).into_response()
+    let options = task_model::api::FileOptions::from(&task_model::Options::default());
+    Json(json!({ "files": [{ "name": "settings.yaml", "content": content }], "options": options }))
+        .into_response()
 }
 
 /// Returns a tenant's scaling rule, whose last decision was a step up for this reason.

@@ -90,8 +90,8 @@ async fn files_that_are_sent_again_after_an_unconfirmed_request_create_one_task(
             .query()
             .is_some_and(|query| query.contains("dry_run=true"))
         {
-            // The first request has created the objects of its task.
-            let conflict = (!seen.is_empty())
+            // The first request has created the objects of its task. The API recognizes its repetition by the key.
+            let conflict = (!seen.is_empty() && !seen.contains(&headers["idempotency-key"]))
                 .then(|| Problem::error("conflict", "another task has this object"));
             return Json(json!({ "objects": [], "problems": Vec::from_iter(conflict) }))
                 .into_response();
@@ -111,15 +111,11 @@ async fn files_that_are_sent_again_after_an_unconfirmed_request_create_one_task(
     .await;
     let (_, mut text) = pages::get(&page, "/upload").await;
     for status in [503, 303] {
-        let mut form = multipart::Form::new().text("text", "kind: Pod");
-        for name in ["key", "checked_key"] {
-            let value = text
-                .split_once(&format!("name=\"{name}\" value=\""))
-                .and_then(|(_, rest)| rest.split('"').next());
-            form = value
-                .into_iter()
-                .fold(form, |form, value| form.text(name, value.to_owned()));
-        }
+        let (_, rest) = text.split_once("name=\"key\" value=\"").expect("a key");
+        let key = rest.split('"').next().expect("a value").to_owned();
+        let form = multipart::Form::new()
+            .text("text", "kind: Pod")
+            .text("key", key);
         let answer = browserless()
             .post(format!("{page}/upload"))
             .multipart(form)

@@ -13,8 +13,13 @@ use crate::api::{ID, page, serve, start, start_changing, start_log, task};
 async fn next(
     body: &mut (impl futures::Stream<Item = reqwest::Result<axum::body::Bytes>> + Unpin),
 ) -> String {
-    let next = testkit::await_within("the next event", Duration::from_secs(20), body.next()).await;
-    String::from_utf8_lossy(&next.expect("an event").expect("read")).into_owned()
+    let mut event = vec![];
+    while !event.ends_with(b"\n\n") {
+        let part =
+            testkit::await_within("the next event", Duration::from_secs(20), body.next()).await;
+        event.extend(part.expect("an event").expect("read"));
+    }
+    String::from_utf8(event).expect("text")
 }
 
 #[tokio::test]

@@ -270,6 +270,35 @@ async fn a_new_revision_keeps_the_namespace_the_lifetime_and_the_deadline() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
+async fn a_computation_runs_again_once_keeps_its_lifetime_and_replaces_no_newer_run() {
+    let marea = Installation::start(&[]).await;
+    let computation = json!({ "name": "pi", "image": "pi:1" });
+    let created = testkit::http()
+        .post(format!("{}/swj?delete_after=48h", marea.url))
+        .json(&computation);
+    expect_accepted(created.send().await.expect("answered")).await;
+    marea.await_done("pi", 1).await;
+
+    let path = "/upload/computation?task=pi";
+    let stale = FilledForm::open(&marea, path, "/upload/computation").await;
+    FilledForm::open(&marea, path, "/upload/computation")
+        .await
+        .with("image", "pi:2")
+        .click_repeatedly()
+        .await;
+    marea.await_done("pi", 2).await;
+    assert!(marea.read("/status/pi").await["delete_at"].is_string());
+
+    assert!(
+        stale
+            .expect_refusal(409)
+            .await
+            .contains("somebody has sent revision 2 meanwhile")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_refused_form_names_its_own_link_or_checkbox() {
     let marea = Installation::start(&[]).await;
     marea.apply("shop", &config_maps(&["a"]), &["--wait"]).await;
@@ -561,4 +590,16 @@ async fn every_error_in_a_browser_is_a_page_with_a_way_back() {
     }
 
     assert_eq!(marea.read("/no/such/page").await["status"], 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
+async fn an_administrator_who_signs_in_gets_the_page_that_they_wanted() {
+    let marea = Installation::start(&[]).await;
+    let token = marea.run_ok(&["token", "create", "--tenant", "local", "--scope", "admin"]);
+
+    for (wanted, opened) in [("/system", "/system"), ("/tasks", "/standings")] {
+        let form = FilledForm::open(&marea, &format!("/login?next={wanted}"), "/login").await;
+        assert_eq!(form.with("token", token.trim()).follow().await, opened);
+    }
 }

@@ -13,6 +13,7 @@ mod forms;
 mod installation;
 mod keycloak;
 mod login;
+mod long_lists;
 mod overview;
 mod page_sizes;
 mod pages;

@@ -55,6 +55,10 @@ fn interface() -> Router {
         )
         .route("/yaml/{id}", get(respond_with_manifests))
         .route(
+            "/yaml/{id}/history",
+            get(|| async { Json(task_model::api::HistoryPage::default()) }),
+        )
+        .route(
             "/contests",
             get(|| async { Json((0..2_000).map(contest).collect::<Vec<_>>()) }),
         )

@@ -236,3 +236,40 @@ fn a_consumer_needs_more_replicas_for_a_lasting_backlog_or_for_requests() {
         );
     }
 }
+
+#[test]
+fn a_single_error_at_a_low_rate_is_no_problem() {
+    let fail = |errors: f64| {
+        let rates = [
+            (Measure::Requests, "ingest", 2.0 * errors / 60.0),
+            (Measure::Errors, "ingest", errors / 60.0),
+        ];
+        describe(&[measure(0, &rates)])
+    };
+
+    assert_eq!(fail(1.0), [""; 0]);
+    assert_eq!(fail(3.0), ["ingest fails 50 % of its requests"]);
+}
+
+#[test]
+fn a_store_that_answers_its_check_but_takes_seconds_per_call_is_slow() {
+    let reading = measure(
+        0,
+        &[
+            (Measure::Reachable, MONGODB, 1.0),
+            (Measure::P99, MONGODB, 8.0),
+        ],
+    );
+    let flow = build_report(std::slice::from_ref(&reading), Installation::default());
+    let store = flow
+        .stores
+        .iter()
+        .find(|store| store.name == MONGODB)
+        .expect("listed");
+
+    assert_eq!(describe_store(store, &flow), "slow");
+    assert_eq!(
+        describe(&[reading]),
+        ["MongoDB is slow: some calls take 8 s"]
+    );
+}

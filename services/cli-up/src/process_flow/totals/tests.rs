@@ -42,6 +42,7 @@ fn rates_and_percentiles_cover_only_the_time_between_two_samples() {
         (Measure::Errors, "tally", 1.0),
         (Measure::Counted, BALLOTS, 70.0),
         (Measure::CountedTotal, BALLOTS, 350.0),
+        (Measure::DuplicateTotal, BALLOTS, 9.0),
     ];
     for (measure, part, value) in expected {
         assert_eq!(

@@ -453,7 +453,7 @@ fn an_open_page_gets_the_links_to_the_logs_of_a_computation_and_to_run_it_again(
         part("Job", "swj-demo-joiner"),
     ];
     let page = live(&shown);
-    let link = "href=\"/upload/computation?task=019a0000-0000-7000-8000-000000000001\" data-key=\"run\">Run again</a>";
+    let link = "href=\"/upload/computation?task=019a0000-0000-7000-8000-000000000001\" data-needs=\"tasks\" data-key=\"run\">Run again</a>";
     assert!(page.contains(link) && page.contains(">Logs</a>"), "{page}");
 }
 

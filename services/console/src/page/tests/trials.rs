@@ -63,7 +63,10 @@ fn a_trial_shows_its_step_and_only_a_canary_can_be_approved() {
             live_revision: Some(1),
             ..status("")
         });
-        assert!(page.contains(r#"/revert?to=1" data-key="abort""#), "{page}");
+        assert!(
+            page.contains(r#"/revert?to=1" data-needs="tasks" data-key="abort""#),
+            "{page}"
+        );
         assert!(
             page.contains(&format!(
                 "Rollout with Deployment/web-trial: {}",

@@ -167,6 +167,11 @@ async fn a_renamed_choice_keeps_its_votes_and_downloads_run_no_formulas() {
     assert_eq!(ballots.matches(",Moon\n").count(), 2, "{ballots}");
     assert_eq!(
         organizer.send(&edit, &fields).await.status(),
+        303,
+        "a second click changes nothing"
+    );
+    assert_eq!(
+        organizer.send(&edit, &fields[..4]).await.status(),
         409,
         "the form is outdated"
     );

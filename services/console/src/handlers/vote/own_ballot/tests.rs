@@ -28,11 +28,10 @@ fn a_ballot_survives_its_cookie() {
         ] {
             assert!(cookie.contains(part), "{cookie}");
         }
-        let value = cookie
-            .split_once('=')
-            .and_then(|(_, rest)| rest.split(';').next())
-            .expect("a value");
-        assert_eq!(OwnBallot::parse(value), Some(ballot));
+        let sent = cookie.split(';').next().expect("a value");
+        let headers =
+            HeaderMap::from_iter([(axum::http::header::COOKIE, sent.parse().expect("ASCII"))]);
+        assert_eq!(OwnBallot::from_headers(&headers), Some(ballot));
     }
     for broken in ["", "a b", "%ff", "a.1.x"] {
         assert_eq!(OwnBallot::parse(broken), None, "{broken}");

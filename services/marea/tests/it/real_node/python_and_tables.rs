@@ -63,13 +63,24 @@ pub async fn a_notebook_gives_the_results_of_a_loop(user: &mut User<'_>) {
     user.write("requirements.txt", needed.collect::<Vec<_>>().join("\n"));
     let options = json!({"image": PYTHON_IMAGE, "requirements": user.path("requirements.txt")});
     user.variables.push(("POOL_OPTIONS", options.to_string()));
-    let ran = run_script(
-        user,
-        &format!("python -m unittest discover -f -s {ROOT}/python/tests/pool -k Notebook"),
-    )
-    .await;
-    assert_says(&ran.err, "Ran 2 tests");
-    ok(ran);
+    // Each test starts several runs on the cluster. Together, they would exceed the time that one command may take.
+    let tests = std::fs::read_to_string(format!("{ROOT}/python/tests/pool/test_notebook.py"))
+        .expect("read");
+    let names: Vec<_> = tests
+        .split("def test_")
+        .skip(1)
+        .filter_map(|rest| rest.split('(').next())
+        .collect();
+    assert!(!names.is_empty());
+
+    for name in names {
+        let command = format!(
+            "python -m unittest discover -s {ROOT}/python/tests/pool -k NotebookTest.test_{name}"
+        );
+        let ran = run_script(user, &command).await;
+        assert_says(&ran.err, "Ran 1 test");
+        ok(ran);
+    }
 }
 
 pub async fn the_first_example_of_the_guide_runs_with_an_image(user: &User<'_>) {

@@ -49,6 +49,11 @@ impl FailedRequest {
                     .split_once("; GET /")
                     .map_or(text.as_str(), |(reason, _)| reason);
 
+                // A single problem usually repeats the text.
+                let errors = match errors.as_slice() {
+                    [only] if text.contains(&only.message) => &[],
+                    all => all,
+                };
                 self.respond(Failure {
                     errors,
                     ..Failure::new(*status, text)

@@ -18,7 +18,7 @@ use crate::{
 
 /// Tasks per page.
 const PAGE_SIZE: usize = 50;
-/// Maximum number of requests for one page. Each searches 2,000 tasks for a name.
+/// Maximum number of requests for one page. Each searches 2,000 tasks.
 const MAX_REQUESTS: usize = 25;
 
 /// Query of the list. An unknown state selects all.
@@ -55,7 +55,7 @@ async fn read_tasks(reader: &PageReader, asked: ListQuery) -> Result<TaskList, P
             .await?;
         tasks.extend(page.tasks);
         next = page.next;
-        if wanted.name.is_none() || next.is_none() || tasks.len() >= PAGE_SIZE {
+        if next.is_none() || tasks.len() >= PAGE_SIZE {
             break;
         }
     }
@@ -95,7 +95,8 @@ pub async fn show_changes(
     Query(asked): Query<ListQuery>,
 ) -> Result<(HeaderMap, Html), PageError> {
     let list = read_tasks(&reader, asked).await?;
-    let pause = if list.name.is_empty() {
+    // A search may read many tasks.
+    let pause = if list.name.is_empty() && list.state.is_none() {
         "2000"
     } else {
         "15000"

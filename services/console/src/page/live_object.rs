@@ -48,7 +48,10 @@ pub fn render_live_object(
         h2 #yaml { "Live YAML" }
         @match &live.manifest {
             Some(manifest) => {
-                p.hint { "Without " code { "managedFields" } " and the values of Secrets." }
+                p.hint {
+                    @if live.object.kind == "Secret" { "A Secret shows only its name, its type and its keys." }
+                    @else { "Without " code { "managedFields" } " and the values of Secrets." }
+                }
                 pre tabindex="0" { code { (manifests::to_yaml(manifest)) } }
             }
             None => p.soft { "The object does not exist in the cluster, or belongs to somebody else." },

@@ -94,8 +94,8 @@ pub fn vote(form: &VoteForm, signed_in: Option<&Account>) -> Html {
             _ => {},
         }
         @match form.state {
-            ContestState::Open if form.definition.tokens && signed_in.is_some_and(|account| !account.may(Permission::Ballots)) => {
-                div.note { p { "This contest takes ballots only with a token that has the scope " code { "ballots" } "." } }
+            ContestState::Open if signed_in.is_some_and(|account| !account.may(Permission::Ballots)) => {
+                div.note { p { "Your token lacks the scope " code { "ballots" } ", so you cannot cast one while you are signed in with it." } }
             }
             ContestState::Open => (render_fields(form)),
             ContestState::Upcoming => div.note { p { "This contest is not open yet." } },

@@ -113,7 +113,7 @@ async fn the_example_of_every_request_works() {
 }
 
 async fn send_task_examples(page: &DocsPage) {
-    page.send_with("submit", &[("name", "hello")]).await;
+    page.send_all("submit").await;
     wait_for_hello(page, |status| status["live_revision"] == 1).await;
     page.send_all("list why live_object logs read read_capabilities compare_files look_up")
         .await;
@@ -148,7 +148,7 @@ async fn wait_for_hello(page: &DocsPage, is_expected: fn(&Value) -> bool) {
 async fn send_contest_examples(page: &DocsPage) {
     page.send_all("put_contest contests contest contest_files codes put_cast casts report_unread")
         .await;
-    page.send_with("strikes", &[("voter", "Grace")]).await;
+    page.send_all("strikes").await;
     page.send_all("post_strike ballots jury audit put_gate put_loss rebuild")
         .await;
 
@@ -380,10 +380,14 @@ impl DocumentedOperation {
 
     fn check_examples(&self, id: &str) {
         for parameter in self.list_parameters() {
+            let is_needed = matches!(
+                (id, read_text(parameter, "name")),
+                ("submit", "name") | ("strikes", "voter")
+            );
             assert_eq!(
                 find_example(parameter).is_some(),
-                parameter["required"] == true,
-                "{id}: exactly the required parameters need an example: {parameter}"
+                parameter["required"] == true || is_needed,
+                "{id}: the page sends every example, so only needed parameters have one: {parameter}"
             );
         }
 

@@ -156,7 +156,8 @@ pub async fn read_body(request: Request) -> Result<Bytes, HttpError> {
 }
 
 pub(super) fn too_large(bytes: usize) -> HttpError {
-    let detail = format!("the body is larger than {bytes} bytes, the maximum for this request");
+    let limit = document::amounts::format_bytes(bytes);
+    let detail = format!("the body is larger than {limit}, the maximum for this request");
     let problem = Problem::error("too_large", detail.clone());
     HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", detail).with_problems(vec![problem])
 }

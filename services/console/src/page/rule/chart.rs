@@ -21,7 +21,9 @@ fn find_start(details: &RuleDetails) -> Timestamp {
         .iter()
         .filter_map(|series| series.points.first())
         .map(|point| point.at)
-        .min();
+        .min()
+        // A rule whose source does not answer has only decisions.
+        .or_else(|| Some(details.decisions.last()?.at));
     // The first measurement of a whole period is a little later than its start.
     first
         .filter(|first| first.duration_since(start) > length / 10)

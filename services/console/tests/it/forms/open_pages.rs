@@ -11,8 +11,9 @@ use crate::{
 /// Lists the visible forms that change something, and the links that lead to one.
 const LIST_CHANGES: &str = r"[...document.querySelectorAll('form[method=post], a[href]')]
     .filter((element) => element.checkVisibility())
-    .map((element) => element.getAttribute('action') ?? element.getAttribute('href'))
-    .filter((address) => /\/(upload|replace|revert|delete|approve|stop|pause|resume|gate|copy|clear|edit|withdraw|strike|organize\/(new|file))\b/.test(address))";
+    .filter((element) => element.href ? /\/(upload|replace|revert|delete|clear|edit|strike|organize\/(new|file))\b/.test(element.href)
+        : !element.action.endsWith('/logout'))
+    .map((element) => element.href ?? element.action)";
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
@@ -34,6 +35,7 @@ async fn a_token_that_only_reads_gets_no_buttons_that_change_something() {
         &history,
         "/standings",
         "/organize/contests/bands",
+        "/standings/bands/vote",
     ];
     for path in pages {
         browser.go(&format!("{}{path}", marea.url)).await;

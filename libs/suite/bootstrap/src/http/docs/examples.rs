@@ -25,7 +25,7 @@ struct ExampleFile {
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct RequestExample {
-    /// Values of required parameters by name.
+    /// Values of parameters by name.
     parameters: BTreeMap<String, Value>,
     /// Bodies by media type.
     bodies: BTreeMap<String, Value>,
@@ -33,7 +33,7 @@ struct RequestExample {
     note: Option<String>,
 }
 
-/// Adds examples to the required parameters and to the bodies of all public operations.
+/// Adds examples to the parameters and to the bodies of all public operations.
 pub(super) fn add_examples(api: &mut OpenApi) {
     let file: ExampleFile =
         serde_saphyr::from_str(EXAMPLES).expect("the examples are part of the program");
@@ -62,20 +62,29 @@ pub(super) fn add_examples(api: &mut OpenApi) {
             let own = file.operations.get(id);
             let examples: Vec<_> = own.into_iter().chain(defaults).collect();
 
-            add_parameters(operation, &examples);
+            add_parameters(operation, own, defaults);
             add_bodies(operation, &examples);
             add_note(operation, &examples);
         }
     }
 }
 
-fn add_parameters(operation: &mut Operation, examples: &[&RequestExample]) {
+/// The page sends every example, so an optional parameter gets only one that is meant for this operation.
+fn add_parameters(
+    operation: &mut Operation,
+    own: Option<&RequestExample>,
+    defaults: Option<&RequestExample>,
+) {
     for parameter in operation.parameters.iter_mut().flatten() {
-        if let RefOr::T(parameter) = parameter
-            && parameter.required == Required::True
-        {
-            let value = examples
-                .iter()
+        if let RefOr::T(parameter) = parameter {
+            let defaults = if parameter.required == Required::True {
+                defaults
+            } else {
+                None
+            };
+            let value = own
+                .into_iter()
+                .chain(defaults)
                 .find_map(|example| example.parameters.get(&parameter.name));
             // Only the builder can set the example.
             *parameter = ParameterBuilder::from(mem::take(parameter))

@@ -1,7 +1,7 @@
 # Examples of the page /docs. On a fresh `marea up`, they form one story, which the test `docs_examples` of
 # services/marea sends. No example may change or delete anything that another example has not created.
 #
-#   parameters  Values of required parameters. Optional ones get no example, because the page would always send it.
+#   parameters  Values of required parameters. An optional one gets a value only if the story needs it, because the page sends it.
 #   bodies      A body per media type that is text.
 #   note        Last paragraph of the description: what the example needs.
 
@@ -43,7 +43,8 @@ paths:
 operations:
   # Tasks
   submit:
-    note: Enter `hello` as `name`, because the other examples use that task.
+    note: The other examples use this task.
+    parameters: {name: hello}
     bodies:
       application/yaml: &first-revision |
         apiVersion: apps/v1
@@ -244,7 +245,7 @@ operations:
         accepted: all
         rows: {count: 1, sum: 42, singles: [42], runs: [], blocks: []}
   strikes:
-    note: The example needs the contest of `PUT /contests/lunch`. Enter `Grace` as `voter`.
+    parameters: {voter: Grace}
   post_strike:
     bodies:
       application/json: {voter: Grace}

@@ -15,6 +15,6 @@ async fn a_json_body_that_is_too_large_is_refused_with_the_limit_of_its_route() 
     assert_eq!(refused.status(), StatusCode::PAYLOAD_TOO_LARGE);
     assert_eq!(
         refused.detail(),
-        "the body is larger than 65536 bytes, the maximum for this request"
+        "the body is larger than 64 KiB, the maximum for this request"
     );
 }

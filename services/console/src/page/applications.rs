@@ -35,7 +35,7 @@ pub(super) fn render_application(status: &ApplicationStatus) -> Html {
     let report = &status.report;
 
     html! {
-        section.application data-key={ "application-" (report.name) } {
+        section data-key={ "application-" (report.name) } {
             p.reason.bad[report.state == ApplicationState::Refused].busy[report.state != ApplicationState::Refused] {
                 strong { (report.name) } ": " (super::message::render_message(&status.describe()))
             }

@@ -22,13 +22,25 @@ const CONTESTS: [&str; 4] = [
     "title=Jury&template=judges&choices=Luna%0ASol&jury_voters=device&opens_at_once=true",
     "title=Later&choices=Luna%0ASol",
 ];
-/// Pages that only a form, a script or an error leads to.
-const UNLINKED_PAGES: [&str; 9] = [
+/// Pages at which the test begins. The first two come before the overview, whose links depend on the moment, so that
+/// the same task and contest stand for the others each time. Only a form, a script or a fault leads to the later ones.
+const FIRST_PAGES: [&str; 20] = [
+    "/tasks/shop",
+    "/standings/bands",
+    "/",
     "/tasks/shop/object?object=Deployment%2Fshop",
     "/login",
     "/standings/bands?view=embed",
     "/organize/contests/song/codes?from=1&count=2",
+    "/system/runbooks/ballots-lost",
+    "/system/runbooks/dead-letters",
+    "/system/runbooks/error-budget-burns",
     "/system/runbooks/outages",
+    "/system/runbooks/pods-unavailable",
+    "/system/runbooks/queue-age",
+    "/system/runbooks/replicas-missing",
+    "/system/runbooks/scaling-is-blind",
+    "/system/runbooks/store-refuses-writes",
     "/tasks/shop/history",
     "/tasks/none",
     "/tasks/shop/history?page=abc",
@@ -178,19 +190,9 @@ async fn every_page_of_the_demo_holds_in_light_in_dark_and_on_a_phone() {
     let marea = Installation::start(&["--demo"]).await;
     add_content(&marea).await;
     await_demo(&marea).await;
-    let failing_task = format!(
-        "/tasks/{}",
-        marea.read("/status/shop").await["id"]
-            .as_str()
-            .expect("an id")
-    );
 
-    let mut kinds = BTreeSet::from(["/".to_owned()]);
-    let mut waiting: VecDeque<_> = ["/"]
-        .iter()
-        .chain(&UNLINKED_PAGES)
-        .map(ToString::to_string)
-        .collect();
+    let mut kinds = BTreeSet::from(FIRST_PAGES.map(name_kind));
+    let mut waiting = VecDeque::from(FIRST_PAGES.map(str::to_owned));
     while let Some(path) = waiting.pop_front() {
         inspector.open(&format!("{}{path}", marea.url)).await;
         if path == "/docs" {
@@ -205,7 +207,7 @@ async fn every_page_of_the_demo_holds_in_light_in_dark_and_on_a_phone() {
             !text.contains("hunter2") && !text.contains("\\u{"),
             "{path} shows a secret or binary data: {text}"
         );
-        if path == failing_task {
+        if path == "/tasks/shop" {
             // These figures come from the wording of cluster-applier, so only this test notices a change of it.
             assert!(text.contains("2 of 2 replicas ready; 2 old left"), "{text}");
         }

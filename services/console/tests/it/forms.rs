@@ -272,7 +272,7 @@ async fn a_new_revision_keeps_the_namespace_the_lifetime_and_the_deadline() {
 #[ignore = "servers"]
 async fn a_computation_runs_again_once_keeps_its_lifetime_and_replaces_no_newer_run() {
     let marea = Installation::start(&[]).await;
-    let computation = json!({ "name": "pi", "image": "pi:1" });
+    let computation = json!({ "name": "pi", "image": "pi:1", "split": "split", "work": "work", "join": "join", "workers": 2 });
     let created = testkit::http()
         .post(format!("{}/swj?delete_after=48h", marea.url))
         .json(&computation);

@@ -115,6 +115,8 @@ fn convert_markdown(text: &str) -> Html {
             Some(file) => (!file.is_empty()).then(|| Event::Text(format!(" ({file})").into())),
             None => Some(event),
         },
+        // The keyboard must reach a block that scrolls.
+        Event::Start(Tag::CodeBlock(_)) => Some(Event::Html("<pre tabindex=\"0\"><code>".into())),
         other => Some(other),
     });
 

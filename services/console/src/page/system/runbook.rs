@@ -122,5 +122,6 @@ fn convert_markdown(text: &str) -> Html {
 
     let mut converted = String::new();
     pulldown_cmark::html::push_html(&mut converted, events);
+    let converted = converted.replace("<table>", "<table tabindex=\"0\">");
     Html::from_already_escaped(converted)
 }

@@ -22,8 +22,11 @@ fn find_start(details: &RuleDetails) -> Timestamp {
         .filter_map(|series| series.points.first())
         .map(|point| point.at)
         .min()
-        // A rule whose source does not answer has only decisions.
-        .or_else(|| Some(details.decisions.last()?.at));
+        // A new rule whose source does not answer has only a decision that changes nothing.
+        .or_else(|| {
+            let oldest = details.decisions.last()?;
+            (oldest.decision.from == oldest.decision.to).then_some(oldest.at)
+        });
     // The first measurement of a whole period is a little later than its start.
     first
         .filter(|first| first.duration_since(start) > length / 10)

@@ -272,7 +272,7 @@ data:
     }
 kind: ConfigMap
 metadata:
-  name: front-78h8bddd9t
+  name: front-2fk4642t5m
   namespace: "@namespace@"
 ---
 apiVersion: v1
@@ -1332,7 +1332,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: front-78h8bddd9t
+          name: front-2fk4642t5m
         name: configuration
       - emptyDir:
           sizeLimit: 64Mi

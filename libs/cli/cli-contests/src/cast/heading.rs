@@ -118,7 +118,7 @@ impl Heading {
                 missing.join(" and ")
             );
             return Err(Failure::usage(message)
-                .hint("add what is missing, or name the right contest: --contest NAME"));
+                .hint("add each missing column, or name the right contest: --contest NAME"));
         }
 
         Ok(Some(Self {

@@ -72,7 +72,7 @@ fn parse_ordinal(word: &str) -> Option<usize> {
         .or_else(|| word.parse().ok())
 }
 
-/// Returns the words of a text that tell its field from others.
+/// Returns the words that identify a field, without those that many fields share.
 fn drop_common_words<'w>(words: impl IntoIterator<Item = &'w str>) -> String {
     let uncommon = words
         .into_iter()

@@ -149,7 +149,7 @@ fn marks_unfinished(cell: &str) -> bool {
         || UNFINISHED_REMARKS.split(' ').any(|remark| remark == whole)
 }
 
-/// Fails if a row has a mark such as `DNF` beside a value with which it would beat somebody.
+/// Fails if a row is marked as unfinished, for example with `DNF`, but its value would beat somebody.
 fn check_unfinished(
     file: &ExaminedFile<'_>,
     column: &ColumnSurvey,

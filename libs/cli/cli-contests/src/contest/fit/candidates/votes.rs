@@ -34,7 +34,7 @@ impl ExaminedFile<'_> {
             return false;
         }
 
-        // Numbers beside names that never recur may be their results. So may those of equally long series.
+        // If no name recurs, or all have equally many rows, the numbers may be results.
         let first = self.list_columns(Role::Text).first().copied();
         let by = if request.by.is_empty() {
             Vec::from_iter(first)
